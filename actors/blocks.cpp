@@ -8,6 +8,7 @@
 #include "hanse/actors/blocks/internal/folder_put.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 #include <deque>
 #include <future>
@@ -71,7 +72,7 @@ public:
   expected<unit> add(const digest& name, byte_view block) {
     if (batch_.bytes.capacity() == 0) batch_.bytes.reserve(piece_size + stored_block_size_max);
     batch_.names.push_back(name);
-    batch_.bytes.insert(batch_.bytes.end(), block.begin(), block.end());
+    append(batch_.bytes, block);
     if (batch_.bytes.size() < piece_size) return ok();
     return send();
   }
@@ -203,12 +204,13 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
   disk->store->clock_lead_ms = [services = core->services] { return services->clock_lead_ms(); };
   disk->own.emplace(*disk->store, *disk->table, durable ? options.directory / "puts.db" : std::filesystem::path{});
   HANSE_CHECK(disk->own->recover(core->services->now_ms()));
-  if (core->has_mirror) { // nobody waits for these writes, so that blocks are served while the mirror is away
-    const std::string table{unreplicated_puts_table};
-    HANSE_TRY(const auto listed, ask<std::vector<record>>(*core, core->store, load_atom_v, table));
-    HANSE_CHECK(disk->own->list_unreplicated(listed, [store = core->store](std::vector<record> changes) {
+  if (core->has_mirror) { // the actor never blocks on these writes, so that it serves blocks while the mirror is away
+    HANSE_TRY(const auto db, core->durable->disk());
+    HANSE_TRY(auto copies, put_copies::open(*db.lock()));
+    HANSE_CHECK(disk->own->keep_copies(std::move(copies), [store = core->store](std::vector<record> changes) {
       compat::anon_send(store, write_atom_v, std::move(changes));
     }));
+    HANSE_TRY(disk->absent_puts, disk->own->absent_puts(core->services->now_ms()));
   }
   const auto owner = core->parts.lock();
   auto setup = std::make_shared<const block_setup>(block_setup{
@@ -336,7 +338,7 @@ expected<bytes> node_blocks::get(const identity& domain, const eris_capability& 
   bytes all;
   get_request wish{domain, content, {}, 0, size_max};
   HANSE_CHECK(get(wish, [&all](byte_view part) -> expected<unit> {
-    all.insert(all.end(), part.begin(), part.end());
+    append(all, part);
     return ok();
   }));
   return all;

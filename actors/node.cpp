@@ -263,6 +263,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
                                    "test nodes in a hanse::test::world"};
   core->replaces_middleman = tuning.replaces_middleman || loaded;
 
+  using store_impl = store_actor::stateful_impl<store_shell>;
   auto db = tuning.store;
   const bool waits_for_disk = !db && !options.data_dir.empty();
   if (waits_for_disk) {
@@ -270,10 +271,13 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     db = std::make_shared<database>(std::move(opened));
     internal::disk_reserve{options.data_dir}.allow();
     HANSE_TRY(const auto used, tuning.add_mirror ? tuning.add_mirror(db, core->services) : db);
-    core->has_mirror = std::exchange(db, used) != used;
+    core->has_mirror = used != db;
+    if (core->has_mirror)
+      core->clock_store =
+          internal::spawn_on<store_actor, store_impl, caf::detached>(threads, system, db, core->services);
+    db = used;
   }
   core->durable = std::make_shared<internal::durable_engines>(db, core->services->capacity().uncommitted_bytes);
-  using store_impl = store_actor::stateful_impl<store_shell>;
   core->store = waits_for_disk
                     ? internal::spawn_on<store_actor, store_impl, caf::detached>(threads, system, db, core->services)
                     : internal::spawn_on<store_actor, store_impl>(threads, system, db, core->services);
@@ -423,6 +427,7 @@ bool node::stop() {
   parts_->stop_others();
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->transport));
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->store));
+  if (core_->clock_store) internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->clock_store));
   core_->services->counters.metrics().withdraw();
   if (const auto& threads = core_->services->threads()) threads->stop();
   return !core_->services->has_lost_at_stop();

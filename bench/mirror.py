@@ -44,7 +44,9 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
             print(f"{under_way} under way: {count / alone:.0f} calls/s, and {count / beside:.0f} with a mirror; {beside / alone:.2f} times as long", flush=True)
         lines = "".join(f'{{"key": "{key}", "state": {{"$bytes": "{os.urandom(100).hex()}"}}}}\n' for key in range(8000, objects))
         (folder / "states.jsonl").write_text(lines)
+        began = time.perf_counter()
         await execute(program, "--socket", folder / "mirrored/data/control.sock", "engine", "set-states", "objects", folder / "states.jsonl")
+        print(f"hanse engine set-states has taken {time.perf_counter() - began:.1f} s", flush=True)
     data = folder / "mirrored/data"
     size = (data / "node.db").stat().st_size
     shutil.rmtree(data)
@@ -60,7 +62,7 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("hanse", type=Path, help="the program")
-    parser.add_argument("--objects", type=int, default=100_000, help="that the recovered node has")
+    parser.add_argument("--objects", type=int, default=1_000_000, help="that the recovered node has")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, Server() as server:
         asyncio.run(measure(options.hanse.resolve(), Path(folder), server.url(), options.objects))

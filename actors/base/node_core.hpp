@@ -80,6 +80,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   std::weak_ptr<internal::part_owner> parts;
   std::optional<key_pair> key;
   store_actor store;
+  store_actor clock_store; ///< null without a mirror; see store/internal/local_clock.hpp
   router_actor router;
   std::shared_ptr<post_queue> posts;                 ///< from engines to the router
   std::shared_ptr<internal::handle_table> handles;   ///< of remote actors, and of local ones that other nodes know

@@ -138,14 +138,18 @@ caf::result<content_kept> block_shell::put_whole(put_request wish, bytes content
     if (!made) return promise.deliver(to_caf(made.error()));
     kept.content = *made;
     const auto wanted = wish.replicas.value_or(default_replicas(wish.domain));
-    if (wanted == 0) return promise.deliver(std::move(kept));
+    const auto answer_with = [this, promise](const expected<content_kept>& whole) {
+      after_mirror([promise = promise, whole]() mutable {
+        if (!whole) return promise.deliver(to_caf(whole.error()));
+        promise.deliver(*whole);
+      });
+    };
+    if (wanted == 0) return answer_with(kept);
     auto token = spread({wish.domain, kept.content, wanted, kept.until});
-    if (!token) return promise.deliver(to_caf(with_all_replicas(kept, wanted, token.error()).error()));
-    spreads_.at(*token).then = [promise, kept, wanted](const spread_state& s) mutable {
+    if (!token) return answer_with(with_all_replicas(kept, wanted, token.error()));
+    spreads_.at(*token).then = [answer_with, kept, wanted](const spread_state& s) mutable {
       kept.replicas = s.replicas;
-      auto whole = with_all_replicas(kept, wanted, s.last_refusal);
-      if (!whole) return promise.deliver(to_caf(whole.error()));
-      promise.deliver(*std::move(whole));
+      answer_with(with_all_replicas(kept, wanted, s.last_refusal));
     };
     answer_spread(*token, false);
   };
@@ -327,7 +331,10 @@ void block_shell::answer_spread(std::uint64_t token, bool waited_enough) {
   if (s.failed) state.last_refusal = *s.failed;
   if (done) end_copies(s);
   if (done && s.request) note_holders(*s.request, state);
-  if (s.waiting) std::exchange(s.waiting, std::nullopt)->deliver(state);
+  if (auto waiting = std::exchange(s.waiting, std::nullopt); waiting && done)
+    after_mirror([promise = *waiting, state]() mutable { promise.deliver(state); });
+  else if (waiting)
+    waiting->deliver(state);
   if (!done) return;
   auto then = std::move(s.then);
   spreads_.erase(i);

@@ -51,6 +51,7 @@ void block_shell::look_at_domains() {
 expected<unit> block_shell::make_machine(const identity& domain, entry& e) {
   const storage_context context{store(), *core_->key, core_->services->random(), domain};
   HANSE_TRY(auto own, setup_->storage.make(e.protocol.id, context, e.protocol.parameters));
+  if (!std::exchange(e.returns.asked, {}).empty()) e.returns.failure = {errc::cancelled, "the protocol has changed"};
   own->path_to = std::bind_front(&node_services::path_to, core_->services);
   if (!e.is_bridged) {
     e.machine = std::move(own);

@@ -63,6 +63,7 @@ void block_shell::check_replicas(const std::function<bool(const identity&)>& is_
     }
     std::erase_if(e.repairs.asked, [&members = e.members](const auto& a) { return !members.contains(a.first); });
     repair_soon(domain, e);
+    begin_returns(domain, e);
   }
   send_posts();
 }

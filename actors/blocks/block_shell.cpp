@@ -74,9 +74,15 @@ block_actor::behavior_type block_shell::make_behavior() {
       },
       [this](put_atom, const block_batch& b) { return put(b); },
       [this](put_atom, const identity& domain, std::uint64_t until) { return answer_of(begin_put(domain, until)); },
-      [this](flush_atom, std::uint64_t token, const digest& root) { return answer_of(finish_put(token, root)); },
-      [this](remove_atom, const get_request& wish, bool force) { return answer_of(remove_content(wish, force)); },
-      [this](remove_atom, const identity& domain, const identity& member) { return answer_of(erase(domain, member)); },
+      [this](flush_atom, std::uint64_t token, const digest& root) {
+        return answer_after_mirror(finish_put(token, root));
+      },
+      [this](remove_atom, const get_request& wish, bool force) {
+        return answer_after_mirror(remove_content(wish, force));
+      },
+      [this](remove_atom, const identity& domain, const identity& member) {
+        return answer_after_mirror(erase(domain, member));
+      },
       [this](load_atom, const std::string& ledger_copy) { return answer_of(begin_backup(ledger_copy)); },
       [this](keep_atom, const identity& domain) { return default_replicas(domain); },
       [this](flush_atom) -> caf::result<void> {
@@ -206,6 +212,7 @@ void block_shell::go_on(const identity& domain, block_effects effects) {
   do {
     perform(domain, e->second, std::exchange(effects, {}));
     if (failed_) break;
+    go_on_returning(domain, e->second, effects);
     for (const auto token : gets) pump(gets_.at(token), effects);
     for (const auto token : spreads) {
       auto& s = spreads_.at(token);
@@ -228,9 +235,11 @@ void block_shell::perform(const identity& domain, entry& e, block_effects effect
     if (auto* m = std::get_if<peer_message>(&effect)) {
       send(domain, e.protocol.id, std::move(*m));
     } else if (auto* a = std::get_if<block_arrived>(&effect)) {
+      take_returned(e, a->name, {});
       for (auto& [token, g] : gets_)
         if (g.domain == domain) std::visit([a](auto& get) { get.on(*a); }, *g.get);
     } else if (auto* gone = std::get_if<block_missing>(&effect)) {
+      take_returned(e, gone->name, gone->refusal == errc::none ? error{errc::not_found, "a block"} : gone->refusal);
       for (auto& [token, g] : gets_)
         if (g.domain == domain) std::visit([gone](auto& get) { get.on(*gone); }, *g.get);
     } else if (auto* p = std::get_if<block_pushed>(&effect)) {
@@ -319,6 +328,13 @@ void block_shell::settle_commits() {
     commits_.pop_front();
     done(ok());
   }
+}
+
+/// Calls `then` when the mirror has the copies of all puts so far. If the store fails instead, it stops the node.
+void block_shell::after_mirror(std::function<void()> then) {
+  if (!core_->has_mirror) return then();
+  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
+      .then([then = std::move(then)] { then(); }, [](const caf::error&) {});
 }
 
 /// After an I/O error, it is unknown which data is durable. So the node serves nothing more, and stops.

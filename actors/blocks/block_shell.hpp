@@ -3,6 +3,7 @@
 // encodes content before it comes here.
 #pragma once
 
+#include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/blocks/internal/own_content.hpp"
@@ -43,6 +44,7 @@ struct block_disk {
   std::shared_ptr<block_table> table;
   std::optional<block_store> store;
   std::optional<own_content> own;
+  std::vector<put_ledger::shortfall> absent_puts; ///< that are not being fetched now; see block_returns.cpp
 };
 
 /// What the actor is made with.
@@ -93,6 +95,15 @@ private:
     bool is_due = false;
   };
 
+  /// The absent puts that are being fetched, the last one first.
+  struct return_state {
+    std::vector<put_ledger::shortfall> puts;
+    digest after = {};
+    std::set<digest> asked = {};
+    bool has_asked_root = false;
+    error failure = {};
+  };
+
   /// A domain of this node. If it has no machine, `why` says the reason.
   struct entry {
     stack_protocol protocol;
@@ -102,6 +113,7 @@ private:
     bool knows_members = false;
     bool may_lack_members = true; ///< further members may have blocks, although this node does not know them
     repair_state repairs;
+    return_state returns;
     std::vector<identity> predecessors;           ///< their content counts as this domain's
     bool has_successor = false, has_heir = false; ///< see domain_report
     error why;
@@ -160,6 +172,19 @@ private:
   void schedule();
   void flush(done_function done);
   void settle_commits();
+  void after_mirror(std::function<void()> then);
+  /// Answers when the mirror knows what the request has done to this node's puts.
+  template <class T>
+  auto answer_after_mirror(expected<T> result) -> decltype(answer_of(result)) {
+    constexpr bool is_void = std::is_same_v<T, unit>;
+    if (!result || !core_->has_mirror) return answer_of(std::move(result));
+    auto promise = self_->make_response_promise<std::conditional_t<is_void, void, T>>();
+    if constexpr (is_void)
+      after_mirror([promise]() mutable { promise.deliver(); });
+    else
+      after_mirror([promise, value = *std::move(result)]() mutable { promise.deliver(value); });
+    return promise;
+  }
   void fail(const error& why);
   /// Stops the node after an I/O error. From then on, every call returns the same error.
   template <class T>
@@ -204,6 +229,12 @@ private:
   bool repair(const identity& domain, entry& e, const put_ledger::shortfall& s);
   void end_repair(const identity& domain, const put_ledger::shortfall& s, const spread_state& state);
   static void note_shortfall(entry& e, const put_ledger::shortfall& s, std::size_t replicas);
+
+  // block_returns.cpp
+  void begin_returns(const identity& domain, entry& e);
+  void go_on_returning(const identity& domain, entry& e, block_effects& out);
+  void end_return(const identity& domain, entry& e);
+  void take_returned(entry& e, const digest& name, const error& why);
 
   // block_content.cpp
   std::uint32_t default_replicas(const identity& domain) const;

@@ -36,9 +36,8 @@ expected<unit> own_content::recover(time_ms now) {
   return ok();
 }
 
-expected<unit> own_content::list_unreplicated(const std::vector<record>& stored,
-                                              std::function<void(std::vector<record>)> write) {
-  listed_.emplace(unreplicated_puts_table, stored);
+expected<unit> own_content::keep_copies(put_copies copies, std::function<void(std::vector<record>)> write) {
+  listed_ = std::move(copies);
   write_list_ = std::move(write);
   return commit_and_list({});
 }
@@ -46,11 +45,26 @@ expected<unit> own_content::list_unreplicated(const std::vector<record>& stored,
 expected<unit> own_content::commit_and_list(byte_view root) {
   HANSE_CHECK(commit());
   if (!listed_) return ok();
-  std::map<std::string, std::string> present;
-  if (ledger_) {
-    HANSE_TRY(present, ledger_->without_holder(root));
+  HANSE_TRY(auto changes, listed_->changes(ledger_ ? &*ledger_ : nullptr, root));
+  if (!changes.empty()) write_list_(std::move(changes));
+  return ok();
+}
+
+expected<std::vector<put_ledger::shortfall>> own_content::absent_puts(time_ms now) {
+  std::vector<put_ledger::shortfall> absent;
+  HANSE_TRY(auto all, ledger_ ? ledger_->finished({}) : absent);
+  for (auto& p : all) {
+    if (p.holders.empty() || p.until <= now) continue;
+    HANSE_TRY(const auto leased, leased_until(p.of.domain, p.root));
+    if (leased < p.until) absent.push_back(std::move(p));
   }
-  if (auto changes = listed_->changes(as_text(root), present); !changes.empty()) write_list_(std::move(changes));
+  return absent;
+}
+
+expected<unit> own_content::lease_claimed(const identity& domain, const digest& block, time_ms now) {
+  HANSE_CHECK(open());
+  HANSE_TRY(const auto claimed, ledger_->claimed_until(domain, block));
+  if (claimed > now) HANSE_CHECK(store_.extend(domain, block, claimed, now));
   return ok();
 }
 

@@ -49,7 +49,7 @@ enum ledger_statement : std::size_t {
   ledger_drop_domain_requests,
   ledger_drop_domain_puts,
   ledger_find_put,
-  ledger_without_holder,
+  ledger_finished,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -164,8 +164,8 @@ sqlite_format ledger_format() {
        "DELETE FROM wish WHERE domain = ?1",
        "DELETE FROM put WHERE domain = ?1",
        "SELECT id FROM put WHERE root = ?2 AND domain = ?1",
-       ("SELECT root, domain, until FROM put WHERE root BETWEEN ?1 AND ?2"
-        " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = put.domain AND root = put.root)")},
+       ("SELECT root, id, until, wanted, reached, domain FROM put LEFT JOIN wish USING(root, domain)"
+        " WHERE put.root BETWEEN ?1 AND ?2")},
       {ledger_with_removals, ledger_with_holders, ledger_with_refusals}};
   format.is_missed = true;
   return format;
@@ -350,16 +350,21 @@ expected<std::optional<put_ledger::shortfall>> put_ledger::next_shortfall(const 
   sqlite_file::query q{file_, ledger_next_shortfall};
   HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, after.view()).number(3, now_ms).step());
   if (!found) return std::optional<shortfall>{};
-  HANSE_TRY(const auto root, q.digest_at(0));
-  shortfall s{{q.number_at(1), domain},
+  HANSE_TRY(auto s, read_shortfall(q, domain));
+  return std::optional{std::move(s)};
+}
+
+expected<put_ledger::shortfall> put_ledger::read_shortfall(const sqlite_file::query& row, const identity& domain) {
+  HANSE_TRY(const auto root, row.digest_at(0));
+  shortfall s{{row.number_at(1), domain},
               root,
-              q.number_at(2),
-              static_cast<std::uint32_t>(q.number_at(3)),
-              static_cast<std::uint32_t>(q.number_at(4))};
+              row.number_at(2),
+              static_cast<std::uint32_t>(row.number_at(3)),
+              static_cast<std::uint32_t>(row.number_at(4))};
   sqlite_file::query holders{file_, ledger_holders_of};
   for (holders.blob(1, domain.wire()).blob(2, root.view());;) {
     HANSE_TRY(const auto more, holders.step());
-    if (!more) return std::optional{std::move(s)};
+    if (!more) return s;
     const auto member = identity::decode_unchecked(holders.blob_at(0));
     if (!member) return file_.fail("damaged: a holder that is no identity");
     s.holders.push_back(*member);
@@ -379,14 +384,16 @@ expected<std::vector<digest>> put_ledger::unreplicated(const identity& domain, s
   return digests_of(q);
 }
 
-expected<std::map<std::string, std::string>> put_ledger::without_holder(byte_view root) {
+expected<std::vector<put_ledger::shortfall>> put_ledger::finished(byte_view root) {
   const bytes first(1), last(digest{}.bytes.size(), std::byte{0xff});
-  sqlite_file::query q{file_, ledger_without_holder};
+  sqlite_file::query q{file_, ledger_finished};
   q.blob(1, root.empty() ? first : root).blob(2, root.empty() ? last : root);
-  for (std::map<std::string, std::string> found;;) {
+  for (std::vector<shortfall> found;;) {
     HANSE_TRY(const auto more, q.step());
     if (!more) return found;
-    found[std::string{as_text(q.blob_at(0))}.append(as_text(q.blob_at(1)))] = std::to_string(q.number_at(2));
+    const auto domain = identity::decode_unchecked(q.blob_at(5));
+    if (!domain) return file_.fail("damaged: a domain that is no identity");
+    HANSE_TRY(found.emplace_back(), read_shortfall(q, *domain));
   }
 }
 

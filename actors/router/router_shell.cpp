@@ -13,6 +13,7 @@
 #include "hanse/actors/engine/sessions/session_table.hpp"
 #include "hanse/actors/router/internal/engine_ends.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
+#include "hanse/actors/store/internal/local_clock.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
@@ -506,9 +507,23 @@ void router_shell::ask_to_dial_later(const identity& member, const std::string& 
 
 void router_shell::save(record_batch batch) {
   if (batch.token == 0) return compat::send(self_, store_, write_atom_v, std::move(batch.records));
-  compat::request(self_, store_, caf::infinite, write_atom_v, std::move(batch.records))
-      .then([this, token = batch.token] { run([&] { router_.persisted(token); }); },
+  const auto awaited = std::make_shared<int>(0);
+  const auto write = [&](const store_actor& to, std::vector<record> records) {
+    ++*awaited;
+    compat::request(self_, to, caf::infinite, write_atom_v, std::move(records))
+        .then(
+            [this, awaited, token = batch.token] {
+              if (--*awaited == 0) run([&] { router_.persisted(token); });
+            },
             [](const caf::error&) { /* the store has stopped the node */ });
+  };
+  const auto core = core_.lock();
+  const auto is_of_clock = [](const record& r) { return r.table == clock_table; };
+  if (!core || !core->clock_store || batch.records.empty() || !std::ranges::all_of(batch.records, is_of_clock))
+    return write(store_, std::move(batch.records));
+  if (auto copies = internal::far_clock_records(batch.records, services_->now_us()); !copies.empty())
+    write(store_, std::move(copies));
+  write(core->clock_store, std::move(batch.records));
 }
 
 /// Registers a service. Tells a new one which links are up.

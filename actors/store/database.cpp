@@ -231,6 +231,7 @@ expected<unit> read_earlier_file(sqlite_file& file, const record_store::batch_ta
 
 struct database::reader {
   std::mutex mutex;
+  std::mutex writer_mutex;         ///< guards the other connection, which two actors use if the node has a mirror
   std::optional<sqlite_file> file; ///< none for a database in memory, which has one connection only
 };
 
@@ -267,13 +268,13 @@ std::string database::owner_of(const record& r) {
   return "the node's table " + r.table;
 }
 
-std::unique_lock<std::mutex> database::lock_if_shared() {
-  return reader_->file ? std::unique_lock<std::mutex>{} : std::unique_lock{reader_->mutex};
+std::unique_lock<std::mutex> database::lock_writer() {
+  return std::unique_lock{reader_->file ? reader_->writer_mutex : reader_->mutex};
 }
 
 expected<unit> database::write(const std::vector<record>& records) {
   using query = sqlite_file::query;
-  const auto guard = lock_if_shared();
+  const auto guard = lock_writer();
   HANSE_CHECK(file_.begin());
   std::optional<small_range> range; // an engine's records come in order, so one search in `large` serves many of them
   bytes name;
@@ -295,7 +296,7 @@ expected<unit> database::write(const std::vector<record>& records) {
 }
 
 expected<std::vector<record>> database::load(std::string_view table) {
-  const auto guard = lock_if_shared();
+  const auto guard = lock_writer();
   HANSE_CHECK(file_.check());
   std::vector<record> found;
   entry_cursor before{file_, entry_before, name_of(table, {})};

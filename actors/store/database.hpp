@@ -43,7 +43,7 @@ private:
   struct reader;
 
   database(sqlite_file file, std::shared_ptr<reader> r) : file_(std::move(file)), reader_(std::move(r)) {}
-  std::unique_lock<std::mutex> lock_if_shared();
+  std::unique_lock<std::mutex> lock_writer();
 
   sqlite_file file_;
   std::shared_ptr<reader> reader_;

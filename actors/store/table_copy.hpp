@@ -12,9 +12,9 @@ namespace hanse {
 /// and the file's content.
 inline constexpr std::string_view engine_files_table = "engine-files";
 
-/// The node's puts that have no replica. A key is the root block's name and the domain, and a value is the end of the
-/// lease in decimal milliseconds.
-inline constexpr std::string_view unreplicated_puts_table = "unreplicated-puts";
+/// The node's puts, and the names of their blocks. See blocks/internal/put_copies.hpp.
+inline constexpr std::string_view puts_table = "puts";
+inline constexpr std::string_view put_blocks_table = "put-blocks";
 
 class table_copy {
 public:

@@ -35,10 +35,7 @@ void node_recover(command_context& c, const mirror_command_options& o) {
     c.out << "recovered, and no other machine can commit; start it with `hanse node run "
           << shell_word(node->first.file.string()) << "`\n";
     if (!done->set_aside.empty()) c.out << "The outdated data is in " << done->set_aside.string() << ".\n";
-    c.out << "Stored files are not in the mirror. Get those that this node had put from their replicas, and put them "
-             "again.\n";
-    c.out << "If the node is an introducer and its address has changed, publish its new ticket with `hanse domain "
-             "create --replaces`.\n";
+    c.out << "The node will fetch the files that it had put from their replicas.\n";
     if (!lost.empty()) c.out << "These puts had no replica. Each line is a part of a capability:\n";
     for (const auto& part : lost) c.out << "  " << part << '\n';
   });

@@ -2,8 +2,7 @@
 // and content can be removed without damage to other content that shares blocks with it.
 #pragma once
 
-#include "hanse/actors/blocks/internal/put_ledger.hpp"
-#include "hanse/actors/store/table_copy.hpp"
+#include "hanse/actors/blocks/internal/put_copies.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/domains/storage/block_store.hpp"
 
@@ -24,8 +23,14 @@ public:
   /// Removes what the puts left that a crash or the end of the node has interrupted.
   expected<unit> recover(time_ms now);
 
-  /// From now on, `write` gets the changes to `unreplicated_puts_table`, whose records are `stored`.
-  expected<unit> list_unreplicated(const std::vector<record>& stored, std::function<void(std::vector<record>)> write);
+  /// From now on, `write` gets the changes to `copies`.
+  expected<unit> keep_copies(put_copies copies, std::function<void(std::vector<record>)> write);
+
+  /// Returns the puts that have holders but no lease on their root block. A recovery from the mirror leaves such puts.
+  expected<std::vector<put_ledger::shortfall>> absent_puts(time_ms now);
+
+  /// Keeps a fetched block as long as puts claim it. Errors: those of block_store::extend.
+  expected<unit> lease_claimed(const identity& domain, const digest& block, time_ms now);
 
   expected<put> begin(const identity& domain, time_ms until, time_ms now);
 
@@ -122,7 +127,7 @@ private:
   block_table& table_;
   std::filesystem::path file_;
   std::optional<put_ledger> ledger_;
-  std::optional<table_copy> listed_;
+  std::optional<put_copies> listed_;
   std::function<void(std::vector<record>)> write_list_;
 };
 

@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <filesystem>
-#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -94,8 +93,8 @@ public:
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
   expected<std::vector<digest>> unreplicated(const identity& domain, std::size_t count, std::uint64_t now_ms);
 
-  /// Returns the rows of `unreplicated_puts_table` for a root, or all of them if `root` is empty.
-  expected<std::map<std::string, std::string>> without_holder(byte_view root);
+  /// Returns the finished puts with this root, or all of them if `root` is empty. They need not fall short.
+  expected<std::vector<shortfall>> finished(byte_view root);
 
   // --- copies that have failed ---
 
@@ -120,6 +119,8 @@ public:
 
 private:
   explicit put_ledger(sqlite_file file) : file_(std::move(file)) {}
+
+  expected<shortfall> read_shortfall(const sqlite_file::query& row, const identity& domain);
 
   sqlite_file file_;
 };

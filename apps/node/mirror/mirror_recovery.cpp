@@ -1,13 +1,13 @@
 #include "hanse/node/mirror/mirror_recovery.hpp"
 
+#include "hanse/actors/blocks/internal/put_copies.hpp"
 #include "hanse/actors/store/database.hpp"
+#include "hanse/actors/store/internal/local_clock.hpp"
 #include "hanse/actors/store/table_copy.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/node/mirror/mirror_tables.hpp"
 #include "hanse/text/text_file.hpp"
-
-#include <charconv>
 
 namespace hanse::app {
 namespace {
@@ -60,17 +60,11 @@ expected<unit> write_engine_files(database& db, const fs::path& folder) {
   return sync_tree(folder);
 }
 
-expected<unit> list_unreplicated_puts(database& db, recovered_node& result) {
-  HANSE_TRY(const auto puts, db.load(unreplicated_puts_table));
-  for (const auto& r : puts) {
-    const auto text = as_text(r.value);
-    std::uint64_t until_ms = 0;
-    std::from_chars(text.data(), text.data() + text.size(), until_ms);
-    if (until_ms <= wall_clock_ms()) continue;
-    auto& root = result.unreplicated_puts.emplace_back().bytes;
-    std::ranges::copy(byte_view{r.key}.first(root.size()), root.begin());
-  }
-  return ok();
+expected<unit> raise_clock(database& db) {
+  HANSE_TRY(auto stored, db.load(clock_table));
+  HANSE_TRY(const auto ahead, db.load(internal::far_clock_table));
+  stored.append_range(ahead);
+  return db.write(internal::recovered_clock_records(stored, 1000 * wall_clock_ms()));
 }
 
 expected<unit> rebuild(mirror_tables& mirror, const mirror_tables::state& state, const fs::path& folder,
@@ -83,7 +77,8 @@ expected<unit> rebuild(mirror_tables& mirror, const mirror_tables::state& state,
     HANSE_CHECK(mirror.read_commits(of_snapshot.value_or(mirror_head{}), state.head, write));
     HANSE_CHECK(db.write({record_of(state.head)}));
     HANSE_CHECK(write_engine_files(db, folder / "engines"));
-    HANSE_CHECK(list_unreplicated_puts(db, result));
+    HANSE_CHECK(raise_clock(db));
+    HANSE_TRY(result.unreplicated_puts, restore_puts(db, folder.parent_path() / "puts.db", wall_clock_ms()));
   }
   return is_there(folder / "node.db-wal") ? io_failure(folder / "node.db", ENOSPC) : ok(); // closing empties the log
 }

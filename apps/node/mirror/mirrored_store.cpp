@@ -207,7 +207,7 @@ private:
 
 /// The copies would go stale, and they contain the keys of engines.
 expected<unit> erase_table_copies(record_store& db) {
-  for (const auto table : {engine_files_table, unreplicated_puts_table}) {
+  for (const auto table : {engine_files_table, puts_table, put_blocks_table}) {
     HANSE_TRY(auto records, db.load(table));
     for (auto& r : records) r.value.clear();
     if (!records.empty()) HANSE_CHECK(db.write(records));

@@ -43,6 +43,11 @@ class Bank:
         return {key: count for key, count in self.store.scan() if key != "padding"}
 
 
+class Echo:
+    def echo(self, caller, value):
+        return value
+
+
 class Machine:
     """A node's directory, its process, and the program that runs its bank."""
 
@@ -318,6 +323,74 @@ class OneNode(MirrorTest):
         self.assertIn(part, puts["alone"])
         await self.a.start()
         await (await self.a.node.domain("lab")).get_file(puts["replicated"], self.folder / "back")
+
+    async def test_a_recovered_node_fetches_its_puts_again_and_repairs_their_replicas(self):
+        lab = await self.a.node.create_domain("lab")
+        holder = await self.start("holder")
+        await holder.join(lab.ticket)
+        (self.folder / "tree").mkdir()
+        for name, size in ("large", 7_000_000), ("small", 10):
+            (self.folder / "tree" / name).write_bytes(os.urandom(size))
+        tree = await lab.put_folder(self.folder / "tree", replicas=1)
+        await self.a.lose_disk()
+        await self.a.recover()
+        await wait_for(lambda: "put_returned" in (self.a.folder / "log").read_text())
+        lab = await self.a.node.domain("lab")
+        await lab.expel((await holder.status())["identity"])
+        joined = await (await self.start("newcomer")).join(lab.ticket)
+        await wait_for(lambda: "replicas_repaired" in (self.a.folder / "log").read_text())
+        await self.a.kill()
+        await joined.get_folder(tree, self.folder / "back")
+        self.assertEqual((self.folder / "back/large").read_bytes(), (self.folder / "tree/large").read_bytes())
+        await self.a.start()
+        await (await self.a.node.domain("lab")).remove_content(tree)  # fails if the node has no record of the put
+
+    async def test_a_put_is_confirmed_only_when_the_mirror_has_it(self):
+        lab = await self.a.node.create_domain("lab")
+        (self.folder / "late").write_text("late")
+        with self.outage():
+            put = asyncio.ensure_future(lab.put_file(self.folder / "late"))
+            await self.a.await_finding("commits wait")
+            self.assertEqual((await asyncio.wait([put], timeout=2))[0], set())
+        capability = await put
+        await self.a.lose_disk()
+        [part] = json.loads(await self.a.shell("--json", "node", "recover", self.a.folder))["puts_without_replica"]
+        self.assertIn(part, capability)
+
+    async def test_invitations_lead_to_an_introducer_that_was_recovered_at_another_address(self):
+        member = await self.start("member")
+        for name, is_open in ("private", False), ("open", True):
+            await member.join((await self.a.node.create_domain(name, open=is_open)).ticket)
+        await self.a.lose_disk()
+        b = Machine(self, "b", self.mirror, like=self.a)
+        await b.recover()
+        for name in "private", "open":
+            await (await self.start(f"by-python-{name}")).join((await b.node.domain(name)).ticket)
+            await self.start(f"by-shell-{name}")
+            await self.shell("domain", "join", (await b.shell("domain", "invite", name)).split()[0], at=f"by-shell-{name}")
+        async with asyncio.timeout(60):  # until the member has heard from the new machine
+            while (await member.domain("private")).ticket != (await b.node.domain("private")).ticket:
+                await asyncio.sleep(0.05)
+
+    async def test_plain_calls_go_on_while_commits_wait(self):
+        peer = await self.start("peer")
+        await self.meet(peer, self.a.node)
+        here, there = await self.a.node.engine("echo/1.0")(Echo()), await peer.engine("echo/1.0")(Echo())
+        remotes = peer.remote(here.identity, "echo/1.0"), self.a.node.remote(there.identity, "echo/1.0")
+        with self.outage():
+            call = asyncio.ensure_future(self.a.bank.note("second"))
+            await self.a.await_finding("commits wait")
+            for number in range(24):  # for longer than the node's lease of message ids lasts
+                self.assertEqual([await remote.echo(number) for remote in remotes], [number, number])
+                await asyncio.sleep(0.5)
+            await self.start("latecomer")
+            await self.shell("add", (await self.a.node.status())["ticket"], at="latecomer")
+            await self.shell("ping", (await self.a.node.status())["identity"], at="latecomer")
+            self.assertFalse(call.done())
+            await self.a.lose_disk()
+            call.cancel()
+        await self.a.recover()
+        self.assertEqual(await self.a.node.remote(there.identity, "echo/1.0").echo("no replay"), "no replay")
 
 
 class Payments(MirrorTest):
