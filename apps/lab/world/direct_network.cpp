@@ -29,10 +29,6 @@ std::vector<T> list_of_one(T item) { // a list in braces would copy the item
   return list;
 }
 
-std::span<const std::byte> memory_of(const auto& object) {
-  return {reinterpret_cast<const std::byte*>(&object), sizeof object};
-}
-
 } // namespace
 
 /// Takes the router's place in one incarnation of a node. It has no mailbox, so it runs in its sender's step.
@@ -112,7 +108,6 @@ caf::strong_actor_ptr direct_network::attach(const std::string& node, node_core&
   at.core = &core;
   at.id = core.services->self;
   ++at.incarnation;
-  at.life = world_.running_life();
   core.refuse_without_parts = [&services = *core.services](const std::string& what) {
     error why{errc::bad_config, what + R"( needs a whole node; run the scenario with "fidelity": "nodes")"};
     services.log(log_level::error, "needs_whole_node", {{"reason", why.detail}});
@@ -187,17 +182,7 @@ void direct_network::add_engine(station& at, engine_entry e) {
   place.gateway = e.gateway.as<caf::strong_actor_ptr>();
   place.protocols = std::move(e.protocols);
   at.hosted.push_back(e.id);
-  if (!e.engine) {
-    const auto& core = *at.core;
-    for (const auto object :
-         {memory_of(*core.proxies), memory_of(*core.services), memory_of(core), memory_of(*core.posts)})
-      world_.note_hot(at.life, object);
-    return;
-  }
-  if (const auto* gateway = hanse::internal::engine_gateway::of(place.gateway))
-    world_.note_hot(at.life, memory_of(*gateway));
-  if (const auto* actor = dynamic_cast<caf::scheduled_actor*>(e.engine.as<caf::strong_actor_ptr>()->get()))
-    world_.note_hot(at.life, memory_of(*actor));
+  if (!e.engine) return;
   place.hosting = std::make_shared<unit>();
   const std::weak_ptr<void> hosting = place.hosting;
   const auto on_end = [this, &at, id = e.id, name = e.name, hosting](const caf::error& reason) {
@@ -341,7 +326,6 @@ void direct_network::show(sighting::kind what, const station& at, const station&
 
 void direct_network::arrive(station& from, station& to, flight& f) {
   if (!to.core) return answer_later(f.of, f.of.expires_ms, {errc::timed_out, "the receiver's node has ended"});
-  world_.prefetch(to.life);
   show(sighting::kind::received, to, from, f);
   if (f.to) return deliver(from, to, f);
   if (f.end) return to.core->handles->gone({*f.end}, nullptr);

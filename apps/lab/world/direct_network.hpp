@@ -68,7 +68,6 @@ private:
   struct station {
     std::string name;
     std::uint32_t number = 0, incarnation = 0;
-    std::uint32_t life = 0; ///< the world's number of that incarnation
     identity id = {};
     node_core* core = nullptr; ///< null while the node is down
     stand_in* router = nullptr;

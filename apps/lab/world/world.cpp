@@ -380,17 +380,6 @@ void world::work_for(const std::string& name) {
   spawn_for(hosts_.at(name).life);
 }
 
-void world::note_hot(std::uint32_t life, std::span<const std::byte> object) {
-  constexpr std::size_t hot_objects_max = 8; // with more, a node of many engines loads more than a message needs
-  if (auto& hot = lives_[life].hot; hot.size() < hot_objects_max) hot.push_back(object);
-}
-
-void world::prefetch(std::uint32_t life) const {
-  constexpr std::size_t line_bytes = 64;
-  for (const auto object : lives_[life].hot)
-    for (std::size_t at = 0; at < object.size(); at += line_bytes) __builtin_prefetch(object.data() + at);
-}
-
 void world::pause(const std::string& name, bool paused) {
   const auto number = hosts_.at(name).life;
   lives_[number].is_paused = paused && has_power(name);
@@ -566,7 +555,6 @@ void world::step() {
   if (actor != 0 && actor == lives_[number].store && waits_for_disk(number))
     return system_.set_aside(job, disk_group + number);
   ++steps_;
-  if (number != spawning_life_) prefetch(number);
   spawn_for(number);
   const auto outer = std::exchange(running_, actor);
   if (cpu)

@@ -112,13 +112,6 @@ public:
   bool has_power(const std::string& name) const;
   void work_for(const std::string& name); ///< the actors that the caller spawns next belong to this node
 
-  std::uint32_t running_life() const noexcept { return spawning_life_; } ///< a number for the next two
-
-  /// Names an object that most messages of a life need. Among many nodes, the next one is never in the processor's
-  /// cache, and its objects load much faster together than one by one. They are never read, so they may have gone.
-  void note_hot(std::uint32_t life, std::span<const std::byte> object);
-  void prefetch(std::uint32_t life) const; ///< the world does this itself before an actor runs
-
   // --- requests ---
 
   /// Sends a request with a result of type R. For a handler that returns `caf::result<A, B>`, R is `std::tuple<A, B>`.
@@ -301,7 +294,6 @@ private:
     time_ms wakes_ms = 0;             ///< when its actors that wait for the processor run again
     std::size_t clock = 0;            ///< see seeded_system
     std::uint64_t wall_origin_us = 0; ///< what its wall clock adds to the world's time, apart from drift and sleep
-    std::vector<std::span<const std::byte>> hot = {};
   };
 
   struct slow_engine {
