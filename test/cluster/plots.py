@@ -56,6 +56,10 @@ class Choices(Experiment):
         plot = self.compare(loaded(SUCCESS, plot={"labels": {"session_ms=0": "no churn"}}), "--vary", "session_ms=30000,0", *ONE)["success"]
         self.assertEqual(plot["categories"], ["session = 30 s", "no churn"])
 
+    def test_a_variable_has_its_label_also_if_a_variant_sets_it(self):
+        plot = self.compare(loaded(SUCCESS, plot={"labels": {"rate": "Load"}}), "set.rate=2", "set.rate=4", *ONE)["success"]
+        self.assertEqual(plot["x"]["label"], "Load")
+
     def test_a_wrong_style_is_refused_before_the_first_run(self):
         for style, text in [({"ranges": {"calls": [1, 0]}}, "lower and the upper end"), ({"ranges": [0, 1]}, "expected an object"),
                             ({"legend": "top"}, "upper left"), ({"lables": {}}, "unknown key")]:

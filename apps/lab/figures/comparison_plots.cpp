@@ -21,7 +21,7 @@ constexpr std::size_t plot_file_name_max = 100;
 const compared_parameter* x_parameter_of(const comparison& c) {
   const auto found = std::ranges::find_if(c.parameters, [&](const compared_parameter& p) {
     const auto fits_axis = [&](const std::string& value) {
-      return number_in(value).value_or(-1) >= 0 && !c.style.labels.contains(p.name + '=' + value);
+      return number_in(value).value_or(-1) >= 0 && !style_named(c.style.labels, p.name + '=' + value);
     };
     return std::ranges::all_of(p.values, fits_axis) && std::set(p.values.begin(), p.values.end()).size() > 1;
   });
@@ -200,10 +200,10 @@ private:
   }
 
   void set_range(plot_axis& axis, const std::string& name, double unit = 1) const {
-    const auto given = c_.style.ranges.find(name);
-    if (given == c_.style.ranges.end()) return;
-    axis.from = given->second[0] / unit;
-    axis.to = given->second[1] / unit;
+    const auto* ends = style_named(c_.style.ranges, name);
+    if (!ends) return;
+    axis.from = ends->front() / unit;
+    axis.to = ends->back() / unit;
   }
 
   /// Engines choose the names of their events, so a name may have any characters.

@@ -68,8 +68,7 @@ std::string without_places(const std::string& path) {
 } // namespace
 
 const std::string* plot_labels::given(const std::string& name) const {
-  const auto found = c_.style.labels.find(name);
-  return found == c_.style.labels.end() ? nullptr : &found->second;
+  return style_named(c_.style.labels, name);
 }
 
 std::string plot_labels::of_figure(const std::string& name, const std::string& unit) const {

@@ -5,6 +5,15 @@
 
 namespace hanse::app {
 
+/// Returns the label or the range with this name, or null. A variant may name the variable "n" as "set.n".
+template <class Value>
+const Value* style_named(const std::map<std::string, Value>& all, const std::string& name) {
+  constexpr std::string_view variables = "set.";
+  auto found = all.find(name);
+  if (found == all.end() && name.starts_with(variables)) found = all.find(name.substr(variables.size()));
+  return found == all.end() ? nullptr : &found->second;
+}
+
 class plot_labels {
 public:
   explicit plot_labels(const comparison& c) : c_(c) {}
