@@ -18,7 +18,7 @@ constexpr time_ms first_sweep_ms = 20;
 /// Answers the two commands that steps may give a bare node.
 class bare_backend final : public node_backend {
 public:
-  explicit bare_backend(std::unique_ptr<node> started) : node_(std::move(started)) {
+  bare_backend(std::unique_ptr<node> started, std::size_t engines) : node_(std::move(started)), starts_left_(engines) {
     commands.insert(
         serve<status_request>([this](const status_request&) { return status_request::reply{.id = node_->id()}; }));
     commands.insert(serve<send_request>(&bare_backend::call, *this));
@@ -29,6 +29,12 @@ public:
 
 private:
   expected<send_request::reply> call(send_request r) {
+    // One call for each engine belongs to the set-up. Starting very many engines at one instant must not look like a
+    // hang.
+    if (starts_left_ > 0) {
+      --starts_left_;
+      test::time_advances.fetch_add(1, std::memory_order_relaxed);
+    }
     const auto& core = *node_->core();
     const bool as_msgpack = r.arguments.msgpack.has_value();
     HANSE_TRY(const auto source, r.from.empty() ? node_->id() : core.catalog->find(core, r.from));
@@ -45,6 +51,7 @@ private:
 
   node_life life_{[](const error&) {}};
   const std::unique_ptr<node> node_;
+  std::size_t starts_left_;
 };
 
 /// Most nodes never have a warning, and then need no directory and no file.
@@ -119,7 +126,7 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
     engines.starting.clear();
     if (!spawned) return error{spawned.code(), "engine " + e.name + ": " + spawned.error().detail};
   }
-  return std::shared_ptr<node_backend>{std::make_shared<bare_backend>(std::move(started))};
+  return std::shared_ptr<node_backend>{std::make_shared<bare_backend>(std::move(started), configured.size())};
 }
 
 } // namespace hanse::app
