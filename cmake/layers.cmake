@@ -20,9 +20,9 @@ foreach(row IN LISTS rows)
 endforeach()
 
 # The folders of apps/lab, by the library that they belong to.
-set(HANSE_LAB_CORE scenario faults plan keys network checks shrink trials)
+set(HANSE_LAB_CORE network plan faults checks search trials)
 set(HANSE_LAB_NODES world workload replicas)
-set(HANSE_LAB_PROGRAM files reader cluster runner steps platforms record figures search)
+set(HANSE_LAB_PROGRAM record files platforms cluster steps runner figures)
 
 add_library(hanse_build_options INTERFACE)
 target_compile_features(hanse_build_options INTERFACE cxx_std_23)

@@ -11,9 +11,9 @@
 #include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
-#include "hanse/lab/reader/scenario_schema.hpp"
 #include "hanse/lab/record/trace_page.hpp"
 #include "hanse/lab/runner/cluster_run.hpp"
+#include "hanse/lab/runner/scenario_schema.hpp"
 #include "hanse/text/quoting.hpp"
 #include "hanse/text/text_file.hpp"
 

@@ -1,6 +1,6 @@
 // The checker of linearizability, against public verdicts and against a search through all orders.
 #include "hanse/lab/checks/jepsen.hpp"
-#include "hanse/lab/shrink/contradiction.hpp"
+#include "hanse/lab/search/contradiction.hpp"
 #include "hanse/sim/checks/linearizability.hpp"
 
 #include "hanse/crypto/random.hpp"

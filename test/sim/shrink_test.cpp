@@ -1,7 +1,7 @@
 // Shrinking: what is left of a schedule is what the failure needs.
 #include "sim/scenarios.hpp"
 
-#include "hanse/lab/shrink/shrink.hpp"
+#include "hanse/lab/search/shrink.hpp"
 
 #include "hanse/lab/faults/path_faults.hpp"
 #include "hanse/lab/plan/work.hpp"

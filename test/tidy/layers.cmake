@@ -20,7 +20,7 @@ set(may_include_lab_nodes ${may_include_actors} lab)
 set(may_include_lab_program ${may_include_lab_core} text control node)
 set(may_include_lab_daemon ${may_include_examples} text control node lab)
 set(lab_nodes "lab/(world|workload|replicas)/")
-set(lab_program "lab/(files|reader|cluster|runner|steps|platforms|record|figures|search)/")
+set(lab_program "lab/(record|files|platforms|cluster|steps|runner|figures)/")
 # The folders of actors, from the ground floor up. Each may include from lower floors.
 set(floor 0)
 foreach(folders "sockets;caf_private" base store turns engine "router;transport;durable;domains;lan" "carriers;blocks;topics" migrations parts remoting)

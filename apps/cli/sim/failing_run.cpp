@@ -4,8 +4,8 @@
 #include "hanse/lab/faults/asynchrony_faults.hpp"
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/faults/path_faults.hpp"
+#include "hanse/lab/search/shrink.hpp"
 #include "hanse/lab/search/variation.hpp"
-#include "hanse/lab/shrink/shrink.hpp"
 
 #include <algorithm>
 #include <deque>

@@ -4,6 +4,7 @@
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
+#include "hanse/lab/record/coverage_points.hpp"
 #include "hanse/lab/record/run_record.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "hanse/lab/agent/link_shaper.hpp"
 
-#include "hanse/lab/keys/scenario_keys.hpp"
+#include "hanse/lab/plan/scenario_keys.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <algorithm>

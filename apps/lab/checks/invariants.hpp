@@ -14,7 +14,7 @@
 //   converges             after the faults end, all pending work ends, too (simulation.cpp)
 #pragma once
 
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 
 #include "hanse/crypto/hash.hpp"
 

@@ -5,7 +5,8 @@
 
 namespace hanse::sim {
 
-/// The adversary drops and delays messages, and crashes nodes, as it sees fit. ../plan/internal/adversary.hpp says how.
+/// The adversary drops and delays messages, and crashes nodes, as it sees fit. ../search/adversary/adversary.hpp says
+/// how.
 struct adversary_fault {
   std::uint32_t node = any_node; ///< has no effect, but saved schedules name one
   time_ms until_ms = 0;

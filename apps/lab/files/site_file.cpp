@@ -1,7 +1,7 @@
 #include "hanse/lab/files/site_file.hpp"
 
 #include "hanse/crypto/text.hpp"
-#include "hanse/lab/keys/scenario_keys.hpp"
+#include "hanse/lab/plan/scenario_keys.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
 

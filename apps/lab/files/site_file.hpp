@@ -1,7 +1,7 @@
 // Reads a matrix of measured latencies from a CSV file, as spreadsheets and scripts write it.
 #pragma once
 
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 
 #include <filesystem>
 

@@ -17,7 +17,7 @@
 //   problem()               what is wrong with the values of a file
 #pragma once
 
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 
 #include <algorithm>
 #include <variant>

@@ -1,7 +1,7 @@
 // Turns the links, regions and sites of a scenario into paths between its nodes.
 #pragma once
 
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 
 namespace hanse::sim {
 

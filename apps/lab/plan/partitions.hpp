@@ -2,7 +2,7 @@
 #pragma once
 
 #include "hanse/crypto/random.hpp"
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 
 namespace hanse::sim {
 

@@ -1,7 +1,7 @@
 #include "hanse/lab/record/history_check.hpp"
 
 #include "hanse/crypto/bytes.hpp"
-#include "hanse/lab/shrink/contradiction.hpp"
+#include "hanse/lab/search/contradiction.hpp"
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/json/json_field.hpp"

@@ -5,12 +5,12 @@
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/lab/faults/misdeeds.hpp"
-#include "hanse/lab/plan/internal/adversary.hpp"
 #include "hanse/lab/replicas/handler_name.hpp"
 #include "hanse/lab/replicas/internal/attack_hits.hpp"
 #include "hanse/lab/replicas/internal/field_names.hpp"
 #include "hanse/lab/replicas/internal/held_messages.hpp"
 #include "hanse/lab/replicas/internal/message_fields.hpp"
+#include "hanse/lab/search/adversary/adversary.hpp"
 #include "hanse/transport/router/router.hpp"
 
 #include <algorithm>

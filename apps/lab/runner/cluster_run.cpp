@@ -6,7 +6,7 @@
 #include "hanse/lab/faults/message_faults.hpp"
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/platforms/plugin_statics.hpp"
-#include "hanse/lab/reader/peer_checks.hpp"
+#include "hanse/lab/runner/peer_checks.hpp"
 #include "hanse/lab/runner/traffic_meter.hpp"
 #include "hanse/lab/steps/process_work.hpp"
 #include "hanse/text/text_table.hpp"

@@ -3,7 +3,7 @@
 // then explore", Nature 2021). The other runs begin anew: with an adversary, a storm, or random faults.
 #pragma once
 
-#include "hanse/lab/plan/random_faults.hpp"
+#include "hanse/lab/search/random_faults.hpp"
 #include "hanse/lab/search/variation.hpp"
 
 #include <deque>

@@ -5,7 +5,7 @@
 
 #include "hanse/crypto/random.hpp"
 #include "hanse/lab/faults/message_faults.hpp"
-#include "hanse/lab/search/coverage_points.hpp"
+#include "hanse/lab/search/coverage_point.hpp"
 
 #include <map>
 

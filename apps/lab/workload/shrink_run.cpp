@@ -1,5 +1,5 @@
-// Shortens the schedule of a failing run; see hanse/lab/shrink/shrink.hpp.
-#include "hanse/lab/shrink/shrink.hpp"
+// Shortens the schedule of a failing run; see hanse/lab/search/shrink.hpp.
+#include "hanse/lab/search/shrink.hpp"
 
 namespace hanse::sim {
 

@@ -2,8 +2,8 @@
 
 #include "hanse/lab/faults/crash_faults.hpp"
 #include "hanse/lab/faults/path_faults.hpp"
-#include "hanse/lab/plan/random_faults.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
+#include "hanse/lab/search/random_faults.hpp"
 #include "hanse/lab/world/world_stage.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // The faults of scenario files in a C++ test. docs/guide/testing.md explains it.
 #pragma once
 
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 #include "hanse/lab/world/world.hpp"
 
 namespace hanse::test {

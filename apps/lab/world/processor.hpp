@@ -5,7 +5,7 @@
 #pragma once
 
 #include "hanse/actors/base/node_observer.hpp"
-#include "hanse/lab/scenario/computing_costs.hpp"
+#include "hanse/lab/plan/computing_costs.hpp"
 
 #include <chrono>
 #include <functional>

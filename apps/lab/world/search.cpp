@@ -2,7 +2,7 @@
 #include "hanse/lab/world/world.hpp"
 
 #include "hanse/lab/plan/counts.hpp"
-#include "hanse/lab/shrink/shrink.hpp"
+#include "hanse/lab/search/shrink.hpp"
 #include "hanse/lab/world/internal/spare_process.hpp"
 
 #include <algorithm>

@@ -5,8 +5,8 @@
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/base/mem_network.hpp"
 #include "hanse/lab/network/sim_network.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 #include "hanse/lab/replicas/handler_name.hpp"
-#include "hanse/lab/scenario/scenario.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 #include "hanse/transport/link/framing.hpp"
 

@@ -15,7 +15,7 @@
 #include "hanse/lab/checks/replica_checks.hpp"
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/network/sim_network.hpp"
-#include "hanse/lab/scenario/computing_costs.hpp"
+#include "hanse/lab/plan/computing_costs.hpp"
 #include "hanse/lab/world/seeded_system.hpp"
 
 #include <set>

@@ -1,8 +1,8 @@
 #include "hanse/lab/world/world_stage.hpp"
 
 #include "hanse/lab/faults/message_faults.hpp"
-#include "hanse/lab/plan/internal/adversary.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
+#include "hanse/lab/search/adversary/adversary.hpp"
 #include "hanse/lab/world/world.hpp"
 
 namespace hanse::test {

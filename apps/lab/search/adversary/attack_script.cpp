@@ -1,5 +1,5 @@
-// See internal/attack_script.hpp.
-#include "hanse/lab/plan/internal/attack_script.hpp"
+// See attack_script.hpp.
+#include "hanse/lab/search/adversary/attack_script.hpp"
 
 #include <set>
 #include <span>

@@ -1,4 +1,4 @@
-#include "hanse/lab/reader/scenario_schema.hpp"
+#include "hanse/lab/runner/scenario_schema.hpp"
 
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/steps/steps.hpp"

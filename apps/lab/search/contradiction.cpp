@@ -1,6 +1,6 @@
-#include "hanse/lab/shrink/contradiction.hpp"
+#include "hanse/lab/search/contradiction.hpp"
 
-#include "hanse/lab/shrink/shrink.hpp"
+#include "hanse/lab/search/shrink.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "hanse/lab/reader/peer_checks.hpp"
+#include "hanse/lab/runner/peer_checks.hpp"
 
 #include "hanse/domains/config/private_text.hpp"
 #include "hanse/lab/cluster/cluster.hpp"

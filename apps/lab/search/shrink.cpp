@@ -1,4 +1,4 @@
-#include "hanse/lab/shrink/shrink.hpp"
+#include "hanse/lab/search/shrink.hpp"
 
 #include "hanse/lab/faults/path_faults.hpp"
 

@@ -1,4 +1,4 @@
-#include "hanse/lab/search/coverage_points.hpp"
+#include "hanse/lab/record/coverage_points.hpp"
 
 #include "hanse/crypto/random.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
@@ -177,18 +177,6 @@ private:
 };
 
 } // namespace
-
-std::optional<time_ms> synchronous_from(const scenario& s) {
-  std::optional<time_ms> from;
-  for (const auto& rule : s.faults)
-    if (type_of(rule.what).name == asynchrony_name)
-      from = std::max(from.value_or(0), rule.when.to_ms == 0 ? s.duration_ms : rule.when.to_ms);
-  return from;
-}
-
-time_ms calm_from(const scenario& s) {
-  return std::min(s.duration_ms - s.duration_ms / 8, synchronous_from(s).value_or(s.duration_ms));
-}
 
 std::vector<coverage_point> coverage_points_of(const app::run_history& run, const scenario& s, std::uint64_t seed) {
   coverage_finder finder{s, seed, run.work_began_us.value_or(0)};

@@ -1,5 +1,5 @@
 // Creates small scenarios with random faults of every kind. See scenario.hpp.
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/plan/scenario.hpp"
 
 namespace hanse::sim {
 

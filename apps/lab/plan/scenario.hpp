@@ -3,7 +3,7 @@
 #pragma once
 
 #include "hanse/lab/network/sim_network.hpp"
-#include "hanse/lab/scenario/computing_costs.hpp"
+#include "hanse/lab/plan/computing_costs.hpp"
 
 #include <array>
 #include <map>
@@ -124,7 +124,7 @@ struct topic_rule {
 };
 inline constexpr std::size_t topics_max = 16; ///< of one scenario
 
-/// Other faults have no enumerator; `fault_called` in plan/fault_type.hpp returns their kinds.
+/// Other faults have no enumerator; `fault_called` in fault_type.hpp returns their kinds.
 enum class fault_kind : std::uint8_t {
   loss,       ///< messages between two nodes are lost
   duplicate,  ///< messages arrive twice

@@ -1,8 +1,8 @@
-// See internal/adversary.hpp.
+// See adversary.hpp.
 #include "hanse/lab/faults/crash_faults.hpp"
-#include "hanse/lab/plan/internal/attack_script.hpp"
-#include "hanse/lab/plan/internal/tactics.hpp"
 #include "hanse/lab/plan/links.hpp"
+#include "hanse/lab/search/adversary/attack_script.hpp"
+#include "hanse/lab/search/adversary/tactics.hpp"
 
 #include <span>
 #include <utility>

@@ -1,5 +1,5 @@
-// A tactic of the adversary. See internal/tactics.hpp.
-#include "hanse/lab/plan/internal/tactics.hpp"
+// A tactic of the adversary. See tactics.hpp.
+#include "hanse/lab/search/adversary/tactics.hpp"
 
 namespace hanse::sim {
 namespace {

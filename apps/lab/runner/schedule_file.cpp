@@ -1,4 +1,4 @@
-#include "hanse/lab/reader/schedule_file.hpp"
+#include "hanse/lab/runner/schedule_file.hpp"
 
 #include "hanse/lab/faults/path_faults.hpp"
 #include "hanse/text/json/body_text.hpp"

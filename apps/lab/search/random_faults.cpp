@@ -1,4 +1,4 @@
-#include "hanse/lab/plan/random_faults.hpp"
+#include "hanse/lab/search/random_faults.hpp"
 
 #include "hanse/lab/faults/crash_faults.hpp"
 #include "hanse/lab/plan/partitions.hpp"

@@ -1,4 +1,4 @@
-#include "hanse/lab/keys/scenario_keys.hpp"
+#include "hanse/lab/plan/scenario_keys.hpp"
 
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/protocols/dissemination/dissemination.hpp"

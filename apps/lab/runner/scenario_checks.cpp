@@ -1,11 +1,11 @@
-#include "hanse/lab/reader/scenario_checks.hpp"
+#include "hanse/lab/runner/scenario_checks.hpp"
 
 #include "hanse/lab/faults/disk_faults.hpp"
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 #include "hanse/lab/platforms/judged_log.hpp"
-#include "hanse/lab/reader/peer_checks.hpp"
+#include "hanse/lab/runner/peer_checks.hpp"
 #include "hanse/lab/steps/steps.hpp"
 
 #include <algorithm>

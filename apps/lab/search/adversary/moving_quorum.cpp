@@ -1,6 +1,6 @@
-// A tactic of the adversary; see internal/tactics.hpp. The kernels of Drăgoi et al. ("Testing consensus implementations
+// A tactic of the adversary; see tactics.hpp. The kernels of Drăgoi et al. ("Testing consensus implementations
 // using communication closure", OOPSLA 2020) are similar, but need rounds that the programmer has marked.
-#include "hanse/lab/plan/internal/tactics.hpp"
+#include "hanse/lab/search/adversary/tactics.hpp"
 
 namespace hanse::sim {
 namespace {

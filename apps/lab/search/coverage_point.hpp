@@ -1,8 +1,7 @@
-// Finds what is remarkable in a run: which steps followed each other at a node, with which values, and under which
-// fault. It knows nothing of the protocol. A search keeps the runs that show something new, and aims faults there.
+// What a search knows of the runs so far. ../record/coverage_points.hpp finds these points in the record of a run.
 #pragma once
 
-#include "hanse/lab/record/run_journal.hpp"
+#include "hanse/lab/plan/plan.hpp"
 
 namespace hanse::sim {
 
@@ -21,8 +20,5 @@ std::optional<time_ms> synchronous_from(const scenario& s);
 
 /// Returns when the faults of a search end. A system needs calm time to show what it has lost.
 time_ms calm_from(const scenario& s);
-
-/// Returns one seeded occurrence of each feature that a traced run had before `calm_from`.
-std::vector<coverage_point> coverage_points_of(const app::run_history& run, const scenario& s, std::uint64_t seed);
 
 } // namespace hanse::sim

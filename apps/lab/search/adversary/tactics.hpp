@@ -1,7 +1,7 @@
 // The ways in which an adversary hinders messages. A run uses one or both. All chances are in percent.
 #pragma once
 
-#include "hanse/lab/plan/internal/adversary.hpp"
+#include "hanse/lab/search/adversary/adversary.hpp"
 
 #include <set>
 

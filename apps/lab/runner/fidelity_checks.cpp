@@ -1,6 +1,6 @@
 // See fidelity_checks.hpp. The lists name what bare nodes can do, so that a new step or setting is refused until
 // somebody has thought about it.
-#include "hanse/lab/reader/fidelity_checks.hpp"
+#include "hanse/lab/runner/fidelity_checks.hpp"
 
 #include "hanse/lab/plan/fault_type.hpp"
 
