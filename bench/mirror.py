@@ -28,7 +28,7 @@ async def seconds_of(remote: hanse.Remote, keys: range, under_way: int) -> float
     return time.perf_counter() - began
 
 
-async def measure(program: Path, folder: Path, mirror: str, objects: int) -> None:
+async def measure(program: Path, folder: Path, mirror: str, objects: int, times_calls: bool) -> None:
     async with (hanse.start("caller", program=program) as caller, hanse.start("plain", directory=folder / "plain", program=program) as plain,
                 hanse.start("mirrored", directory=folder / "mirrored", program=program, mirror=mirror) as mirrored):
         remotes = []
@@ -38,11 +38,11 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
             engine = await node.durable_engine("store/1.0", name="objects")(Objects)
             remotes.append(caller.remote(engine.identity, reliable=True, timeout=60))
             await seconds_of(remotes[-1], range(100), 1)
-        for count, under_way in (500, 1), (8000, UNDER_WAY):
+        for count, under_way in [(500, 1), (8000, UNDER_WAY)] if times_calls else []:
             rounds = [[await seconds_of(remote, range(count), under_way) for remote in remotes] for _ in range(ROUNDS)]
             alone, beside = (statistics.median(pair[side] for pair in rounds) for side in (0, 1))
             print(f"{under_way} under way: {count / alone:.0f} calls/s, and {count / beside:.0f} with a mirror; {beside / alone:.2f} times as long", flush=True)
-        lines = "".join(f'{{"key": "{key}", "state": {{"$bytes": "{os.urandom(100).hex()}"}}}}\n' for key in range(8000, objects))
+        lines = "".join(f'{{"key": "{key}", "state": {{"$bytes": "{os.urandom(100).hex()}"}}}}\n' for key in range(objects))
         (folder / "states.jsonl").write_text(lines)
         began = time.perf_counter()
         await execute(program, "--socket", folder / "mirrored/data/control.sock", "engine", "set-states", "objects", folder / "states.jsonl")
@@ -63,9 +63,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("hanse", type=Path, help="the program")
     parser.add_argument("--objects", type=int, default=1_000_000, help="that the recovered node has")
+    parser.add_argument("--only-recovery", action="store_true", help="leaves out the rates of calls")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, Server() as server:
-        asyncio.run(measure(options.hanse.resolve(), Path(folder), server.url(), options.objects))
+        asyncio.run(measure(options.hanse.resolve(), Path(folder), server.url(), options.objects, not options.only_recovery))
 
 
 if __name__ == "__main__":
