@@ -270,17 +270,20 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     HANSE_TRY(auto opened, database::open(std::filesystem::path{options.data_dir} / "node.db"));
     db = std::make_shared<database>(std::move(opened));
     internal::disk_reserve{options.data_dir}.allow();
-    HANSE_TRY(const auto used, tuning.add_mirror ? tuning.add_mirror(db, core->services) : db);
+  }
+  const auto spawn_store = [&](const std::shared_ptr<record_store>& of) {
+    return waits_for_disk
+               ? internal::spawn_on<store_actor, store_impl, caf::detached>(threads, system, of, core->services)
+               : internal::spawn_on<store_actor, store_impl>(threads, system, of, core->services);
+  };
+  if (db && tuning.add_mirror) {
+    HANSE_TRY(const auto used, tuning.add_mirror(db, core->services));
     core->has_mirror = used != db;
-    if (core->has_mirror)
-      core->clock_store =
-          internal::spawn_on<store_actor, store_impl, caf::detached>(threads, system, db, core->services);
+    if (core->has_mirror) core->clock_store = spawn_store(db);
     db = used;
   }
   core->durable = std::make_shared<internal::durable_engines>(db, core->services->capacity().uncommitted_bytes);
-  core->store = waits_for_disk
-                    ? internal::spawn_on<store_actor, store_impl, caf::detached>(threads, system, db, core->services)
-                    : internal::spawn_on<store_actor, store_impl>(threads, system, db, core->services);
+  core->store = spawn_store(db);
   HANSE_TRY(auto stored, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{advert_table}));
   const auto last = last_advert(stored, self);
   const auto version = next_advert_version(last.version, core->services->now_ms());

@@ -108,8 +108,6 @@ expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
     HANSE_TRY(options.sink, simulate ? log_.open_among_many(file) : log_.open(file));
   }
   if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events
-  if (simulate && !config_.mirror.empty())
-    return error{errc::bad_config, "a simulated node cannot have a mirror; remove that setting from the scenario"};
   if (simulate)
     simulate(options);
   else

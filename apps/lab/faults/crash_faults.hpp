@@ -23,11 +23,14 @@ struct crash_fault {
             {"last_one_done", &point.is_written}};
   }
 
-  static std::vector<action> draw(const occurrence& o) {
+  static crash_point draw_point(const occurrence& o) {
     constexpr std::uint64_t next_commits = 4; // it happens at one of these
-    crash_fault crash{o.node, o.length};
-    if (!o.rule.follows_events()) crash.point = {o.random.below(next_commits), o.random.below(2) == 0};
-    return {{o.at, crash}};
+    if (o.rule.follows_events()) return {};
+    return {o.random.below(next_commits), o.random.below(2) == 0};
+  }
+
+  static std::vector<action> draw(const occurrence& o) {
+    return {{o.at, crash_fault{o.node, o.length, draw_point(o)}}};
   }
 
   static std::vector<action> draw_in_handler(const occurrence& o) {

@@ -72,6 +72,8 @@ public:
   virtual void sleep(time_ms) {}
   virtual void unleash(const action& /*adversary_fault*/) {}
 
+  virtual void lose_disk(std::uint32_t /*node*/) {} ///< its next start recovers it from its mirror
+
   /// Copies the disk of a node. The result puts the copy back.
   virtual callback back_up(std::uint32_t /*node*/) {
     return [] {};

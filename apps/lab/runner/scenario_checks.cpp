@@ -1,6 +1,7 @@
 #include "hanse/lab/runner/scenario_checks.hpp"
 
 #include "hanse/lab/faults/disk_faults.hpp"
+#include "hanse/lab/faults/disk_loss_faults.hpp"
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/partitions.hpp"
@@ -143,10 +144,28 @@ std::set<std::string> hiding_log_settings(const scenario_file& f) {
   return keys;
 }
 
+void check_mirrors(problem_list& problems, const scenario_file& f) {
+  const auto& s = f.scenario;
+  const auto need_mirrors = [&](const std::string& path, const std::vector<std::uint32_t>& nodes) {
+    const auto lacking = std::ranges::find_if(
+        nodes, [&](std::uint32_t node) { return node >= f.nodes.size() || !f.nodes[node].config.contains("mirror"); });
+    if (lacking != nodes.end())
+      problems.add(path, sim::node_name(s, *lacking) +
+                             R"( could not be recovered after a "disk_loss"; set "mirror" in its "config")");
+  };
+  for (std::size_t i = 0; i < s.faults.size(); ++i)
+    if (const auto& rule = s.faults[i]; type_of(rule.what).name == sim::disk_loss_fault::name())
+      need_mirrors(item_path("faults", i), sim::nodes_of(s, rule.follows_events() ? "*" : rule.from));
+  for (std::size_t i = 0; f.schedule && i < f.schedule->size(); ++i)
+    if (const auto& a = (*f.schedule)[i]; a.is<sim::disk_loss_fault>())
+      need_mirrors(item_path("schedule", i), {a.node()});
+}
+
 } // namespace
 
 void check_rules(problem_list& problems, const json& root, const scenario_file& f) {
   const auto& s = f.scenario;
+  check_mirrors(problems, f);
   for (std::size_t i = 0; i < s.faults.size(); ++i)
     if (s.faults[i].follows_events() && f.is_plain)
       problems.add(item_path("faults", i), "this fault can never happen: no node has engines that could report events");

@@ -25,6 +25,7 @@
 #include "hanse/lab/simulation/picture_recorder.hpp"
 #include "hanse/lab/simulation/plugin_controls.hpp"
 #include "hanse/lab/simulation/shared_adverts.hpp"
+#include "hanse/lab/simulation/simulated_mirror.hpp"
 #include "hanse/lab/simulation/simulated_program.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
 #include "hanse/lab/world/wiring.hpp"
@@ -139,6 +140,9 @@ public:
     };
     stage_.has_program = [this](std::uint32_t node) {
       return !hosts_.empty() && !hosts_.at(names_[node]).programs.empty();
+    };
+    stage_.on_lost_disk = [this](std::uint32_t node) {
+      if (const auto& mirror = hosts_.at(names_[node]).mirror) mirror->lose_local_disk();
     };
     stage_.on_unconfirmed_commit = [this](std::uint32_t node) {
       if (journal_) journal_->may_have_lost_events(names_[node]);
@@ -408,9 +412,10 @@ private:
   struct host {
     std::uint32_t index = 0;
     std::uint32_t starts = 0;
-    std::unique_ptr<node_config> config;  ///< null for a bare node
-    std::string config_text;              ///< from which `config` was parsed
-    std::shared_ptr<block_table> content; ///< null for a bare node
+    std::unique_ptr<node_config> config;      ///< null for a bare node
+    std::string config_text;                  ///< from which `config` was parsed
+    std::shared_ptr<block_table> content;     ///< null for a bare node
+    std::shared_ptr<simulated_mirror> mirror; ///< null without that setting
     simulated_engines engines;
     task_mutex changing;                   ///< held while the node starts or ends
     std::shared_ptr<node_backend> backend; ///< null unless it runs; each request holds a copy
@@ -498,6 +503,14 @@ private:
     };
   }
 
+  void add_mirror(const std::string& name, host& h, node_tuning& tuning) {
+    if (!h.mirror) h.mirror = std::make_shared<simulated_mirror>(world_.disk_of(name));
+    tuning.add_mirror = [&h](const auto&, const services_ptr& services) -> expected<std::shared_ptr<record_store>> {
+      HANSE_CHECK(h.mirror->start(h.config->data_path(), services->now_ms()));
+      return std::shared_ptr<record_store>{h.mirror};
+    };
+  }
+
   expected<unit> boot_bare(const std::string& name, host& h) {
     const auto simulate = [&](node_options& o) {
       follow_log(name, o);
@@ -526,12 +539,14 @@ private:
       follow_log(name, o);
       if (!plan_.stores_content) { // opening the databases of content would be a third of the start
         auto parts = std::make_shared<part_options>(*o.parts);
-        if (!h.content) h.content = std::make_shared<memory_block_table>();
+        if (!h.content || (h.mirror && h.mirror->has_lost_local_disk()))
+          h.content = std::make_shared<memory_block_table>();
         parts->blocks.table = h.content;
         o.parts = std::move(parts);
       }
       auto& tuning = world_.power_on(name, o);
       if (o.memory) memory_ = o.memory.get();
+      if (!h.config->mirror.empty()) add_mirror(name, h, tuning);
       choose_processor(tuning.environment.machine);
       if (journal_ && journal_->is_measured()) measure(tuning);
       tuning.share_adverts = plan_.scenario.gossip;

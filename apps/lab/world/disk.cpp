@@ -17,6 +17,7 @@ expected<unit> disk::write(const std::vector<record>& records) {
     else
       table->second.insert_or_assign(r.key, r.value);
   }
+  ++durable_commits;
   if (on_written) on_written(records);
   return ok();
 }

@@ -34,6 +34,7 @@ public:
   disk_tables tables;                                        ///< an empty value is a damaged row
   std::function<commit_fate(std::size_t records)> on_commit; ///< decides on each commit; empty: all are written
   std::uint64_t commits = 0;                                 ///< that were begun
+  std::uint64_t durable_commits = 0;
 
   std::function<void(const std::vector<record>&)> on_written; ///< sees each commit that has become durable
 };

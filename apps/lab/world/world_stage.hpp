@@ -74,6 +74,7 @@ public:
   std::function<void(std::uint32_t node)> on_unconfirmed_commit = [](auto) {};
 
   std::function<void(std::uint32_t node, sim::byzantine_behaviour)> make_liar = [](auto, auto) {};
+  std::function<void(std::uint32_t node)> on_lost_disk = [](auto) {};
   std::function<bool(std::uint32_t node)> has_program = [](auto) { return false; };
 
   sim::range start_ms{0, 0};  ///< how long a node takes to start
@@ -117,6 +118,7 @@ private:
   void set_drift(std::uint32_t node, std::int64_t permille) override;
   void sleep(time_ms duration) override;
   void unleash(const sim::action& a) override;
+  void lose_disk(std::uint32_t node) override { on_lost_disk(node); }
   callback back_up(std::uint32_t node) override;
   void forget(std::uint32_t node) override;
   void calm_network() override;

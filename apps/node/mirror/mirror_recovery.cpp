@@ -49,7 +49,7 @@ expected<fs::path> set_aside(const fs::path& data) {
   return is_there(folder) ? folder : fs::path{};
 }
 
-expected<unit> write_engine_files(database& db, const fs::path& folder) {
+expected<unit> write_engine_files(record_store& db, const fs::path& folder) {
   HANSE_CHECK(make_private_directory(folder));
   HANSE_TRY(const auto files, db.load(engine_files_table));
   for (const auto& r : files) {
@@ -60,11 +60,11 @@ expected<unit> write_engine_files(database& db, const fs::path& folder) {
   return sync_tree(folder);
 }
 
-expected<unit> raise_clock(database& db) {
+expected<unit> raise_clock(record_store& db, time_ms now) {
   HANSE_TRY(auto stored, db.load(clock_table));
   HANSE_TRY(const auto ahead, db.load(internal::far_clock_table));
   stored.append_range(ahead);
-  return db.write(internal::recovered_clock_records(stored, 1000 * wall_clock_ms()));
+  return db.write(internal::recovered_clock_records(stored, 1000 * now));
 }
 
 expected<unit> rebuild(mirror_tables& mirror, const mirror_tables::state& state, const fs::path& folder,
@@ -76,14 +76,20 @@ expected<unit> rebuild(mirror_tables& mirror, const mirror_tables::state& state,
     HANSE_TRY(const auto of_snapshot, local_head_of(db));
     HANSE_CHECK(mirror.read_commits(of_snapshot.value_or(mirror_head{}), state.head, write));
     HANSE_CHECK(db.write({record_of(state.head)}));
-    HANSE_CHECK(write_engine_files(db, folder / "engines"));
-    HANSE_CHECK(raise_clock(db));
-    HANSE_TRY(result.unreplicated_puts, restore_puts(db, folder.parent_path() / "puts.db", wall_clock_ms()));
+    HANSE_TRY(result.unreplicated_puts,
+              complete_recovery(db, folder / "engines", folder.parent_path() / "puts.db", wall_clock_ms()));
   }
   return is_there(folder / "node.db-wal") ? io_failure(folder / "node.db", ENOSPC) : ok(); // closing empties the log
 }
 
 } // namespace
+
+expected<std::vector<digest>> complete_recovery(record_store& db, const fs::path& engines, const fs::path& puts,
+                                                time_ms now) {
+  HANSE_CHECK(write_engine_files(db, engines));
+  HANSE_CHECK(raise_clock(db, now));
+  return restore_puts(db, puts, now);
+}
 
 expected<recovered_node> recover_from_mirror(const node_config& config, const key_pair& key) {
   if (config.mirror.empty()) return error{errc::bad_config, config.file.string() + " has no setting \"mirror\""};

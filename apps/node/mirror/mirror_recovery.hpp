@@ -1,6 +1,7 @@
 // What an operator does with the mirror of a node that does not run.
 #pragma once
 
+#include "hanse/actors/store/record_store.hpp"
 #include "hanse/node/config/node_config.hpp"
 
 namespace hanse::app {
@@ -14,6 +15,11 @@ struct recovered_node {
 /// an interruption. Errors: `bad_config`, `not_found` (the mirror is not whole), `already_exists` (the directory lacks
 /// nothing), and those of mirror_tables and database::open.
 expected<recovered_node> recover_from_mirror(const node_config& config, const key_pair& key);
+
+/// Does the part of a recovery that follows once `db` has the mirror's records: it writes the folder `engines` and the
+/// ledger `puts`, and raises the clock. Returns the roots of the puts that had no replica.
+expected<std::vector<digest>> complete_recovery(record_store& db, const std::filesystem::path& engines,
+                                                const std::filesystem::path& puts, time_ms now);
 
 /// Lets a stopped node start without its mirror. Returns whether the mirror knows that it is outdated from now on.
 /// Errors: `not_found`, and unless it `is_forced`, `bad_config` if another machine has taken the mirror over.

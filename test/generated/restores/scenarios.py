@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The fault `restore` in scenarios. Usage: scenarios.py HANSE BANK_PLUGIN"""
+"""The faults `restore` and `disk_loss` in scenarios. Usage: scenarios.py HANSE BANK_PLUGIN"""
 import os
 import sys
 from pathlib import Path
@@ -53,6 +53,37 @@ class Restores(Case):
     def test_a_scenario_that_the_invariants_judge_refuses_a_restore(self):
         for faults in ({"faults": [RESTORE], "workload": [{}]}, {"schedule": [ACTION]}):
             self.refused("assume that no node forgets", {"nodes": [{"name": "ann"}, {"name": "bob"}], **faults})
+
+
+def mirrored(scenario):
+    scenario["defaults"]["config"]["mirror"] = "postgresql://db/hanse"
+    return scenario
+
+
+class LostDisks(Case):
+    LOSS = {"do": "disk_loss", "from": "ann", "at_ms": [3000], "length_ms": 500}
+
+    def test_a_node_that_loses_its_disk_forgets_nothing(self):
+        steps = [call("ann", "balance", expect=[OPENING - 3]), call("ann", "transfer", 3, "bob", 4), wait(1000),
+                 call("bob", "balance", expect=[OPENING + 7])]
+        for faults in ({"faults": [self.LOSS]}, {"schedule": [{"do": "disk_loss", "node": "ann", "at_ms": 3000, "down_ms": 500}]}):
+            self.assertEqual(self.run_scenario("sim", mirrored(bank(*steps, **faults)))["faults"], {"crash": 1, "disk_loss": 1})
+
+    def test_reliable_calls_are_handled_once_through_a_hundred_lost_disks(self):
+        losses = 0
+        for seed in range(1, 9):
+            report = self.run_scenario("sim", mirrored({
+                "seed": seed, "defaults": {"config": {}}, "nodes": [{"name": "ann"}, {"name": "bob"}, {"name": "cy"}],
+                "duration_ms": 30_000, "workload": [{"per_minute": 600}],
+                "faults": [{"do": "disk_loss", "per_minute": 40, "length_ms": [50, 1000]}]}))
+            losses += report["faults"]["disk_loss"]
+        self.assertGreaterEqual(losses, 100)
+
+    def test_a_node_without_a_mirror_cannot_lose_its_disk(self):
+        self.refused('set "mirror"', bank(faults=[self.LOSS]))
+
+    def test_processes_refuse_a_lost_disk(self):
+        self.refused('the fault "disk_loss"', mirrored(bank(faults=[self.LOSS])), "cluster")
 
 
 if __name__ == "__main__":
