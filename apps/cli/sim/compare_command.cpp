@@ -298,11 +298,15 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
   return record;
 }
 
-/// Names the program and the plug-ins. Shards need not agree in these, because each host may have built its own.
+/// Names the program, the plug-ins and the other files that the scenario names. Shards need not agree in these, because
+/// each host may have built its own.
 json build_of(const used_files& used) {
   json build{{"headers", HANSE_BUILD_HEADERS}, {"compiler", HANSE_COMPILER}, {"caf", HANSE_CAF_VERSION}};
   for (const auto& file : used.plugins)
     if (const auto found = hash_file(file)) build["plugins"][file.filename().string()] = to_hex(found->hash.view());
+  for (const auto& file : used.named)
+    if (const auto found = hash_file(file); found && !used.plugins.contains(file))
+      build["files"][file.filename().string()] = to_hex(found->hash.view());
   return build;
 }
 

@@ -222,6 +222,9 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
     if (std::ranges::any_of(v.runs, is_partial)) whole_record["incomplete"] = "faults or links were left out";
   if (!lacks.empty()) whole_record["incomplete"] = lacks;
   files["compare-record.json"] = to_line(whole_record, 2) + '\n';
+  std::error_code is_missing; // an earlier experiment may have left tables that this one does not have
+  for (const auto* name : {"compare-along.csv", "compare-along-runs.csv"})
+    std::filesystem::remove(std::filesystem::path{out} / name, is_missing);
   std::vector<std::string> names;
   for (const auto& [name, text] : files)
     HANSE_CHECK(replace_file(std::filesystem::path{out} / names.emplace_back(name), text));

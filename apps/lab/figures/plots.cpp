@@ -63,8 +63,10 @@ void remove_earlier_pictures(const std::filesystem::path& out, const std::string
   std::error_code is_missing;
   for (const auto& earlier : nlohmann::json::parse(text ? *text : "[]", nullptr, false)) {
     if (!earlier.contains("file") || !earlier["file"].is_string()) continue;
-    const std::filesystem::path file = earlier["file"].get<std::string>() + ".svg";
-    if (file.parent_path().empty() || file.parent_path() == stem) std::filesystem::remove(out / file, is_missing);
+    for (const auto* extension : {".svg", ".pdf", ".png"}) {
+      const std::filesystem::path file = earlier["file"].get<std::string>() + extension;
+      if (file.parent_path().empty() || file.parent_path() == stem) std::filesystem::remove(out / file, is_missing);
+    }
   }
 }
 

@@ -463,7 +463,7 @@ private:
   /// so that `sim run` repeats a run of `sim compare`. A search for bugs draws it.
   void choose_processor(machine_traits& machine) const {
     if (!is_experiment() && has_rules(plan_)) return;
-    machine.has_sha256 = false;
+    machine.has_sha256 = true; // as most servers have; without it, a lone message takes 73 bytes more
     machine.reads_blake3 = has_blake3();
   }
 

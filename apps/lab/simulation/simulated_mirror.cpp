@@ -11,11 +11,15 @@ expected<unit> simulated_mirror::start(const std::filesystem::path& data, time_m
     second_.tables = local_.tables;
     return ok();
   }
-  for (const auto* name : {"engines", "puts.db", "puts.db-wal", "blocks.db", "blocks.db-wal"}) {
-    std::error_code failed;
-    std::filesystem::remove_all(data / name, failed);
-    if (failed) return io_failure(data / name, failed.value());
+  std::error_code failed;
+  for (std::filesystem::directory_iterator entry{data, failed}, end; !failed && entry != end;) {
+    const auto file = entry->path();
+    const auto name = file.filename().string(); // the data directory may also hold files of the user
+    if (name == "engines" || name.starts_with("puts.db") || name.starts_with("blocks.db"))
+      std::filesystem::remove_all(file, failed);
+    if (!failed) entry.increment(failed);
   }
+  if (failed) return io_failure(data, failed.value());
   HANSE_CHECK(complete_recovery(second_, data / "engines", data / "puts.db", now));
   local_.tables = second_.tables;
   return ok();

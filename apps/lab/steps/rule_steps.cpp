@@ -154,6 +154,9 @@ private:
   /// A plain simulation has no use for "timeout_s", which a file may have for processes.
   bool has_default_timeout() const { return !in_.has("timeout_s") || file_.is_plain; }
 
+  /// A run must have the same steps and the same measured time, whether or not its seed draws a fault.
+  bool may_have_faults() const { return !rules_.faults.empty() || has_faults(file_); }
+
   bool has_work() const {
     const auto needs_work = [](const sim::action& a) { return a.is_work() || a.is<sim::liar_fault>(); };
     return !rules_.workload.empty() || rules_.domain ||
@@ -189,11 +192,11 @@ private:
   bool steps_begin_with_faults() {
     const auto* found = in_.find("steps");
     const auto steps = found ? *found : json{};
-    const auto are_idle = has_faults(file_) && rules_.workload.empty() && !steps.empty() && !in_.has("steps_begin");
+    const auto are_idle = may_have_faults() && rules_.workload.empty() && !steps.empty() && !in_.has("steps_begin");
     const auto has_activity =
         has_step(steps, "load") || has_step(steps, "start_engines") || has_step(steps, "start_nodes");
     const auto is_beside = are_idle ? has_activity : in_.text("steps_begin") == "with_faults";
-    if (are_idle && !is_beside)
+    if (are_idle && !is_beside && has_faults(file_))
       file_.notes.emplace_back(
           "the faults end before the steps begin; with \"steps_begin\": \"with_faults\" they overlap");
     return is_beside;
@@ -311,7 +314,7 @@ private:
       else if (is_work_of_step(a, file_))
         work.push_back(work_step(a));
     }
-    if (file_.actions.empty() && !file_.is_judged && !has_faults(file_)) return std::nullopt;
+    if (file_.actions.empty() && !file_.is_judged && !may_have_faults()) return std::nullopt;
     return schedule_step(file_, std::move(work));
   }
 

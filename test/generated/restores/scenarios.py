@@ -79,6 +79,20 @@ class LostDisks(Case):
             losses += report["faults"]["disk_loss"]
         self.assertGreaterEqual(losses, 100)
 
+    def test_a_put_returns_from_its_replicas_and_is_lost_without_them(self):
+        def after_the_loss(*steps):
+            return mirrored({
+                "defaults": {"config": {}}, "nodes": [{"name": "ann"}, {"name": "bob"}, {"name": "cy"}], "duration_ms": 5000,
+                "steps_begin": "with_faults", "faults": [self.LOSS], "steps": [
+                    {"do": "add"}, {"do": "domain_create", "domain": "lab", "introducers": ["ann"]},
+                    {"do": "domain_join", "domain": "lab", "node": "*"},
+                    {"do": "content_put", "content": "f", "domain": "lab", "node": "ann", "replicas": 2}, *steps,
+                    {"do": "content_get", "content": "f", "node": "ann"}]})
+
+        end_of_replicas = {"do": "kill", "nodes": ["bob", "cy"]}
+        self.run_scenario("sim", after_the_loss(wait(20_000), end_of_replicas))
+        self.run_scenario("sim", after_the_loss(end_of_replicas, wait(20_000)), status=1)
+
     def test_a_node_without_a_mirror_cannot_lose_its_disk(self):
         self.refused('set "mirror"', bank(faults=[self.LOSS]))
 
