@@ -84,6 +84,17 @@ class Figures(Case):
             empty, absent, off = ([run[name] for name in ("calls", "messages", "bytes", "p99_ms")] for run in rows("compare-runs.csv"))
             self.assertEqual((empty[0], empty, absent), ("80", off, off))
 
+    def test_a_run_is_measured_for_the_same_time_whether_or_not_it_draws_a_fault(self):
+        load = {"do": "load", "from": ["a"], "to": "b/e", "protocol": "echo/1.0", "body": ["x"], "per_second": 5, "seconds": 2}
+        for more in {}, {"domain": {"members": "b", "introducers": 1}}:
+            Path("s.json").write_text(json.dumps({
+                "set": {"session_ms": 0}, "duration_ms": 4000, "nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}, {"name": "c"}],
+                "faults": [{"do": "churn", "from": "c", "session_ms": "${session_ms}", "length_ms": 100}],
+                "steps": [{"do": "wait", "duration_ms": 2000}, load], **more}))
+            self.call(HANSE, "sim", "compare", "s.json", "--vary", "session_ms=0,500", "--repeat", "1")
+            busy = [row for row in rows("compare-series.csv") if float(row["calls_per_second"]) > 0]
+            self.assertEqual([min(float(row["time_s"]) for row in busy if row["session_ms"] == ms) for ms in ("0", "500")], [2, 2])
+
     def test_the_title_of_a_plot_is_the_name_of_the_scenario_and_never_a_path(self):
         for name, title in ("Two offices", "Two offices"), (None, "offices"), ("${rate} calls", "offices"):
             scenario = {key: value for key, value in json.loads(small()).items() if key != "name"}

@@ -83,11 +83,12 @@ class Drawing(Experiment):
         self.compare(loaded(SUCCESS), *ONE)
         script = Path("compare-plots.py")
         script.write_text(edited := script.read_text().replace('plot["title"]', '"My title"'))
-        Path("compare-plots/mine.svg").touch()
+        for name in "mine.svg", "success.pdf":
+            Path("compare-plots", name).touch()
         self.compare(loaded({**SUCCESS, "name": "answered"}), *ONE)
         self.assertEqual(script.read_text(), edited)
         self.assertIn("My title", texts_in("compare-plots/answered.svg"))
-        self.assertEqual([Path(f"compare-plots/{name}.svg").exists() for name in ("mine", "success")], [True, False])
+        self.assertEqual([Path("compare-plots", name).exists() for name in ("mine.svg", "success.svg", "success.pdf")], [True, False, False])
 
     def test_names_appear_as_they_are(self):
         Path("json.py").write_text("raise SystemExit('this is not the module')")
