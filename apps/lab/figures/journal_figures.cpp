@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
+#include <ranges>
 #include <unordered_map>
 
 namespace hanse::app {
@@ -107,7 +108,7 @@ expected<std::unordered_map<double, std::vector<double>>> values_of_reports(cons
   HANSE_TRY(const auto period, period_of_figure(f, history));
   HANSE_CHECK(check_where(f, history));
   std::unordered_map<double, std::vector<double>> groups;
-  for (const auto& event : history.events) {
+  for (const auto& event : history.events | std::views::drop(f.since == "work" ? history.events_before_work : 0)) {
     if (event.at_us < period.from_us || event.at_us > period.to_us || !is_report_of(f, event)) continue;
     double at = 0, value = static_cast<double>(event.at_us - period.from_us) / 1000;
     if (!f.along.empty()) {

@@ -26,7 +26,8 @@ public:
     }
     for (auto& [name, value] : run_.figures)
       if (name == "messages" || name == "bytes" || name == "advert_bytes") value = std::round(value);
-    for (const auto& event : history_.events) count("events:" + event.name, event.at_us, 1);
+    for (std::size_t i = 0; const auto& event : history_.events)
+      count("events:" + event.name, event.at_us, i++ < history_.events_before_work ? 0 : 1);
     for (auto fault : history_.faults) {
       ++run_.figures["faults:" + fault.kind];
       fault.from_us -= begin_us_;

@@ -26,6 +26,7 @@ void run_journal::work_begins() {
   }
   if (history_.work_began_us) return;
   history_.work_began_us = now_us();
+  history_.events_before_work = history_.events.size();
   history_.traffic.clear();
 }
 

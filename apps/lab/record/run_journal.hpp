@@ -97,6 +97,7 @@ struct trace_moment {
 struct run_history {
   std::optional<std::int64_t> work_began_us; ///< when the first load or schedule began
   std::optional<std::int64_t> set_up_ended_us;
+  std::size_t events_before_work = 0; ///< times cannot tell: the last node starts in the instant in which work begins
   std::int64_t ended_us = 0;
   std::vector<std::pair<std::int64_t, std::int64_t>> loads_us; ///< from and until when each load counts for the rate
   std::vector<fault_span> faults;
