@@ -92,6 +92,9 @@ void domain_node::search_on(time_ms now, domain_effects& out) {
     if (now < s.again_at || search_.is_searching(domain)) continue;
     // A secret search has one round. Its entry stays, so that the advert is taken when it comes.
     s.again_at = s.next == search_by::secret ? s.until : now + config_.find_again_ms;
+    // A round has failed. One lost answer marks a contact as silent, and only a new link would take that back.
+    if (s.next == search_by::alias)
+      for (const auto& node : links_) search_.add(node, {}, now);
     const auto* known = adverts_.find(domain);
     (void)search_.start(domain, known ? known->value.version : 0, now, effects, s.next);
     if (s.next != search_by::secret) s.next = s.next == search_by::identity ? search_by::alias : search_by::identity;

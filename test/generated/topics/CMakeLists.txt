@@ -57,6 +57,7 @@ foreach(replay IN ITEMS
     880001791:1,3,5,7,9,13,15,17,27,29 # a subscription begins while a new keeper has copied a part of an old chain
     # an event expires in a tail whose neighbours are no keepers, before a keeper has confirmed it
     880002962:1,2,3,4,17,18,21,26,27,32,33,34,35,36,37
+    7700006:1,35,36 # a member looks for the domain's successor, and has taken all of its contacts for silent
     1799401933:1,3,4,5,6,10,11,17,23,24,31) # a slow reader needs the tails for longer than a gap waits for them
   string(REGEX MATCH "^[0-9]+" seed ${replay})
   add_test(NAME generated_topics_seed_${seed} COMMAND generated_topics)
