@@ -136,8 +136,9 @@ void trace_log::write_chrome(std::ostream& out, const std::vector<std::string>& 
 // The hash is equal for equal runs, but it leaves out the messages and events of the user's engines. To compare those,
 // compare the files of `--record`.
 void trace_hash::add(const trace_record& r) {
-  put(block_, r.at, static_cast<std::uint8_t>(r.what), r.node, r.x, r.y);
   ++records_;
+  if (r.what == trace_kind::fault) return; // two forms of one schedule have the same hash
+  put(block_, r.at, static_cast<std::uint8_t>(r.what), r.node, r.x, r.y);
   if (block_.size() >= block_size) chain();
 }
 

@@ -39,7 +39,7 @@ run_state::~run_state() {
 
 void run_state::record(trace_kind kind, std::uint32_t node, std::uint64_t x, std::uint64_t y, std::string text) {
   trace_record r{now(), kind, node, x, y, {}};
-  if (kind != trace_kind::fault) hash.add(r); // two forms of one schedule have the same hash
+  hash.add(r);
   if (!log) return;
   r.text = std::move(text);
   log->add(std::move(r));
