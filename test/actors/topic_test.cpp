@@ -187,18 +187,18 @@ TEST_CASE_FIXTURE(topic_fixture, "an event of a node that may not publish is dro
   REQUIRE(forger.publish(topic, c->node->id(), text("forbidden"), event_mode::causal, now));
   forger.flush(now, out);
   const auto before = drops(*b->node, errc::permission_denied);
-  std::size_t sent = 0;
-  for (auto& effect : out)
-    if (auto* m = std::get_if<peer_message>(&effect)) {
-      auto p = note_to(c->node->id(), m->to, topic_node_protocols().front(), shared_bytes{std::move(m->body)});
-      p.message.routing.scope = scope_kind::domain;
-      p.message.routing.domain = domain;
-      (void)c->node->send(std::move(p));
-      ++sent;
-    }
-  REQUIRE(sent > 0);
+  // The topics of b may learn a little later than its domains that c is a member, and refuse everything until then.
+  CHECK(eventually([&] {
+    for (const auto& effect : out)
+      if (const auto* m = std::get_if<peer_message>(&effect)) {
+        auto p = note_to(c->node->id(), m->to, topic_node_protocols().front(), shared_bytes{bytes{m->body}});
+        p.message.routing.scope = scope_kind::domain;
+        p.message.routing.domain = domain;
+        (void)c->node->send(std::move(p));
+      }
+    return b->topics->report(topic)->info.multicast.unauthorised > 0;
+  }));
   CHECK(eventually([&] { return drops(*b->node, errc::permission_denied) > before; }));
-  CHECK(b->topics->report(topic)->info.multicast.unauthorised == 1);
   CHECK(log->size() == 0);
 }
 
