@@ -2,6 +2,7 @@
 
 #include "hanse/cli/passphrase.hpp"
 #include "hanse/cli/request_command.hpp"
+#include "hanse/control/control_client.hpp"
 #include "hanse/control/requests/backups.hpp"
 #include "hanse/node/mirror/mirror_recovery.hpp"
 #include "hanse/text/capability_text.hpp"

@@ -83,7 +83,7 @@ class KnownCosts(Case):
 
     def test_small_calls_take_the_bytes_of_processes_with_each_seed_and_on_each_processor(self) -> None:
         scenario, _ = echoes("star", 2, before=[{"do": "wait", "duration_ms": 500}])
-        self.env["HANSE_INSTRUCTIONS"] = "none"
+        self.env["HANSE_INSTRUCTIONS"] = "sha"
         real = self.figures(scenario, "--processes")["bytes"]
         for seed in range(1, 7):
             self.env["HANSE_INSTRUCTIONS"] = "sha" if seed % 2 else "none"
@@ -93,7 +93,7 @@ class KnownCosts(Case):
         for shape, size in ("star", 3), ("star", 5), ("mesh", 3):
             with self.subTest(shape=shape, size=size):
                 scenario, _ = echoes(shape, size, 1000)
-                self.env["HANSE_INSTRUCTIONS"] = "none"
+                self.env["HANSE_INSTRUCTIONS"] = "sha"
                 simulated, real = self.figures(scenario), self.figures(scenario, "--processes")
                 self.assertEqual((real["calls"], real["messages"]), (simulated["calls"], simulated["messages"]))
                 self.assert_within(0.1, real["bytes"], simulated["bytes"])  # a busy machine puts more calls into one batch

@@ -122,7 +122,7 @@ class Mishaps(HostCase):
         is_refused = "--allow-incomplete" in self.call(*words, status=None)
         if is_refused:
             self.call(*words, "--allow-incomplete", status=None)
-        files = {file.name: file.read_text() for file in Path("out").iterdir()}
+        files = {file.name: file.read_text() for file in Path("out").iterdir() if file.suffix != ".py"}  # the script has no results
         marked = {name for name, text in files.items() if any(
             mark in text for mark in ("INCOMPLETE", "incomplete", "parts_left_out", '"complete": false', "<skipped"))}
         self.assertEqual(marked, set(files) if is_refused else set(), words)
