@@ -495,6 +495,7 @@ bool router::may_stop(bool posts_wait) const {
   const auto& r = *parts_;
   if (!r.is_stopping()) return false;
   if (is_stop_overdue()) return true;
+  if (r.waiting.holds_early(internal::early_for::replay_mark)) return false; // their senders would be left in doubt
   return !posts_wait && streams().open == 0 && !r.backlogs.owes_outcomes() && !r.waiting.lacks_ids() &&
          !is_delivering();
 }
