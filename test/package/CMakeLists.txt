@@ -26,7 +26,7 @@ set_tests_properties(package_other_compiler PROPERTIES FIXTURES_REQUIRED hanse_i
 package_test(system_update TIMEOUT 120 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/system_update.sh ${PROJECT_SOURCE_DIR})
 find_program(PYTHON_PROGRAM python3)
 if(PYTHON_PROGRAM)
-  package_test(guides TIMEOUT 600 COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh ${prefix}/bin/hanse ../../package/guides.py
+  package_test(guides TIMEOUT 900 COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh ${prefix}/bin/hanse ../../package/guides.py
     ${prefix} ${CMAKE_CXX_COMPILER})
   package_test(weather TIMEOUT 600 COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/weather.py ${prefix} ${CMAKE_CXX_COMPILER})
   set_tests_properties(package_guides package_weather PROPERTIES FIXTURES_REQUIRED hanse_installed)

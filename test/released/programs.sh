@@ -25,7 +25,8 @@ have_changed() { # have_changed FILE…
 examples=() projects=()
 for file in apps/examples/*.cpp; do
   mapfile -t headers < <(sed -nE 's|^#include "([a-z_]+\.hpp)"|apps/examples/\1|p' "$file")
-  if have_changed "$file" "${headers[@]}"; then examples+=("$(basename "$file" .cpp)"); fi
+  scenarios=("${file%_plugin.cpp}".jso[n]) # a scenario runs below if it has changed, and needs its plug-in
+  if have_changed "$file" "${headers[@]}" "${scenarios[@]}"; then examples+=("$(basename "$file" .cpp)"); fi
 done
 if have_changed apps/examples/weather/*pp; then examples+=(weather); fi
 files=(apps/templates/{engine,durable}/*{pp,txt,json}.in)
@@ -98,6 +99,9 @@ cd "$release"
 if have_changed apps/examples/python/*.py; then "$python" -m unittest discover -s apps/examples/python; fi
 if have_changed apps/examples/wire_peer.py; then "$python" test/formats/wire_peer_test.py "$hanse" WithNode || [ $? = 77 ]; fi
 for file in apps/{scenarios,examples}/*.json; do
-  if have_changed "$file"; then "$hanse" sim run "$file" --seed 1; fi
+  have_changed "$file" || continue
+  plugin=build/bin/$(basename "$file" .json).so setting=()
+  [ ! -f "$plugin" ] || setting=(--set "plugin=$plugin")
+  "$hanse" sim run "$file" --seed 1 "${setting[@]}"
 done
 echo "the programs of Hanse $last_release work"
