@@ -74,7 +74,7 @@ struct subscribe_request {
   /// Tells a listener how many events it will never get. It runs in the topics' actor, so it may only send a message.
   std::function<void(std::uint64_t missed)> on_gap = {};
   std::optional<topic_cursor> cursor = {}; ///< continues after it, instead of `history`
-  time_ms began_ms = 0;          ///< continues a subscription from this time that has got neither a start nor an event
+  time_ms began_ms = 0;          ///< continues a subscription that has begun at this time, with or without a cursor
   bool takes_notices = false;    ///< its start and its gaps come among the events
   bool is_busy = false;          ///< the listener gets an empty notice, and nothing from the log until it has answered
   time_ms keeper_timeout_ms = 0; ///< see subscribe_options

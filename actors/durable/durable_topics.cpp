@@ -45,7 +45,7 @@ void store_start(durable_engine& engine, const topic_cursor& start) {
   const auto store = [start](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* inputs, machine.inputs());
     const auto place = inputs->place_in(start.topic);
-    return place && place->began_ms != 0 ? inputs->set_place({start}) : ok();
+    return place && !place->has_start ? inputs->set_place({start, place->began_ms}) : ok();
   };
   static_cast<void>(with_machine(engine, [&store](turn_machine& machine) { return machine.run_between_turns(store); }));
 }
@@ -170,10 +170,11 @@ expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, sub
   HANSE_CHECK(
       with_inputs(turn, [&request, &first, now, is_resumed = is_resumed](turn_inputs& inputs) -> expected<unit> {
         if (!is_resumed)
-          return inputs.set_place(request.cursor ? topic_position{*request.cursor} : topic_position{first, now});
+          return inputs.set_place(request.cursor ? topic_position{*request.cursor} : topic_position{first, now, false});
         HANSE_TRY(auto place, inputs.place_in(request.topic));
-        request.began_ms = place.cursor.marks.empty() ? place.began_ms : 0;
-        request.cursor = request.began_ms == 0 ? std::optional{std::move(place.cursor)} : std::nullopt;
+        request.began_ms = place.began_ms;
+        request.cursor.reset();
+        if (place.has_start || !place.cursor.marks.empty()) request.cursor = std::move(place.cursor);
         return ok();
       }));
   return is_resumed;

@@ -367,7 +367,9 @@ void topic_shell::hand(std::uint64_t token, subscription& s, const identity& top
   const auto mark = stream.cursor.mark_of(chain);
   const auto reason = entry.gap.value_or(gap_reason::refused);
   const auto date_ms = entry.gap ? entry.gap_ms : entry.events.back().published_ms;
-  const bool is_before_keeping = mark == 0 && reason == gap_reason::not_kept && !stream.is_resumed;
+  // A cursor's date allows for slow clocks, so it does not cover the last minutes before the subscription.
+  const bool is_before_keeping =
+      mark == 0 && reason == gap_reason::not_kept && (!stream.is_resumed || date_ms < s.request.began_ms);
   if (stream.cursor.covers(chain, last, date_ms) || (is_before_keeping && stream.cursor.since_ms != 0)) return;
   const bool is_old_history = mark == 0 && !stream.is_resumed && stream.cursor.since_ms == 0 && date_ms < s.began_ms &&
                               (reason == gap_reason::expired || reason == gap_reason::forgotten);

@@ -252,9 +252,10 @@ expected<topic_position> stored_place_in(const turn_rows& rows, const identity& 
   if (stored.empty()) return errc::not_found;
   topic_position place{{topic}};
   msgpack_reader in{stored};
-  const auto numbers = in.array(2);
+  const auto fields = in.array(3); // release 0.9 has stored `began_ms` only until the start, and never the third field
   place.cursor.since_ms = in.unsigned_integer();
-  if (numbers == 2) place.began_ms = in.unsigned_integer();
+  if (fields >= 2) place.began_ms = in.unsigned_integer();
+  place.has_start = fields == 3 ? in.boolean() : fields == 1;
   HANSE_CHECK(in.finish());
   HANSE_TRY(const auto cursors, rows.scan(row_key(row_kind::cursor, as_text(topic.wire()))));
   for (const auto& [key, value] : cursors) {
@@ -274,7 +275,7 @@ expected<topic_position> turn_inputs::place_in(const identity& topic) const {
 expected<unit> turn_inputs::set_place(const topic_position& place) {
   const auto& cursor = place.cursor;
   rows_.turn[row_key(row_kind::subscription, as_text(cursor.topic.wire()))] =
-      place.began_ms == 0 ? encode_array(cursor.since_ms) : encode_array(cursor.since_ms, place.began_ms);
+      encode_array(cursor.since_ms, place.began_ms, place.has_start);
   for (const auto& [chain, seq] : cursor.marks) HANSE_CHECK(pass(cursor.topic, {chain, seq}));
   return ok();
 }

@@ -30,7 +30,8 @@ struct turn_event {
 /// How far an engine has got in a topic.
 struct topic_position {
   topic_cursor cursor;
-  time_ms began_ms = 0; ///< of the subscription, until the topic has said where that begins
+  time_ms began_ms = 0;  ///< of the subscription; 0 if it has continued a cursor, or release 0.9 has found its start
+  bool has_start = true; ///< the topic has said where the subscription begins
 };
 
 /// Reads the position after the events that an engine has handled. Error: `not_found` if it is no subscriber.

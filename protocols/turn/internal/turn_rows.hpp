@@ -36,7 +36,7 @@ enum class row_kind : char {
   overflow = 'p',     ///< number, offset -> more of the body of a large message
   workflow = 'q',     ///< see object_rows.hpp
   outcome = 'r',      ///< likewise
-  subscription = 's', ///< topic -> the date of its cursor, and topic_position::began_ms if there is one
+  subscription = 's', ///< topic -> the date of its cursor, topic_position::began_ms, and whether it has a start
   timer = 't',        ///< name -> time, body
   forgotten = 'u',    ///< node -> the highest number in the watermarks of its senders that were erased to free quota
   value = 'v',

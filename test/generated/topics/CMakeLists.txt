@@ -5,6 +5,9 @@ set_tests_properties(generated_topics PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST
 hanse_generator(generated_topic_defaults SOURCES defaults.cpp)
 add_test(NAME generated_topic_defaults COMMAND generated_topic_defaults $<IF:${HANSE_UNOPTIMISED},5,20> 1)
 set_tests_properties(generated_topic_defaults PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
+# A resumed subscriber is owed no gap for a chain that has ended just before it subscribed.
+add_test(NAME generated_topic_defaults_seed_32518277334 COMMAND generated_topic_defaults 1 32518277334)
+set_tests_properties(generated_topic_defaults_seed_32518277334 PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 foreach(seed IN ITEMS
     31 # a durable subscriber's node begins to keep before it has heard that the last keeper has erased
     55 # a reader asks another node where its history begins, and that node lacks events
