@@ -14,7 +14,7 @@ struct dashboard {
   std::shared_ptr<void> server;
 };
 
-/// Listens on 127.0.0.1. Port 0 chooses a free port. docs/reference/monitoring.md lists the requests.
+/// Listens on 127.0.0.1. Port 0 chooses a free port. The README.md in this folder lists the paths that it serves.
 /// Errors: `already_exists` (the port is in use), `permission_denied` (a privileged port), `io_error`.
 expected<dashboard> serve_dashboard(std::vector<std::filesystem::path> sockets, std::uint16_t port);
 
