@@ -149,7 +149,8 @@ void domain_overlay::greet(const identity& to) {
   send_.push_back({to, encode(overlay_message{overlay_hello{domain_, chosen_.contains(to), state()}})});
 }
 
-/// Greets the neighbours in turn.
+/// Greets the neighbours in turn, one for each call. With six neighbours, an idle member therefore needs about six
+/// times `idle_ms` to compare its state with all of them.
 void domain_overlay::compare(time_ms now) {
   compare_at_ = now + config_.idle_ms / 2 + random_.below(config_.idle_ms);
   if (chosen_.empty()) return;

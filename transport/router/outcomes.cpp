@@ -212,6 +212,8 @@ static bool waits_for_link(router_parts& r, message_id id) {
   return request && r.requests.link_progressed(id, path_to(r, request->handed_to).progress_ms, r.now());
 }
 
+/// Fails the requests whose answers are overdue. The router waits late_answer_ms for a late answer, and looks only
+/// every router_tend_ms. So the span of a call that has timed out ends up to 2 s after the caller's timeout.
 void end_overdue(router_parts& r) {
   for (const auto id : r.requests.overdue(r.now()))
     if (!waits_for_link(r, id)) settle_unheard(r, id, {errc::timed_out, "no answer before the message expired"});

@@ -18,6 +18,7 @@ engine_program read_engine_program(object_reader& in) {
     program.parameters = to_line(*parameters);
     if (!parameters->is_object()) in.problem("parameters", "expected an object");
   }
+  // An engine with a `command` cannot have `callers`, because its program sets the rule when it registers the engine.
   if (in.find("callers")) in.problem("callers", "a program says itself who may call its engine; leave this key out");
   in.finish();
   return program;
