@@ -538,6 +538,7 @@ expected<unit> domain_node::expel(const identity& domain, const identity& member
   const auto write = erases_content ? &membership_protocol::expel_erasing : &membership_protocol::expel;
   const auto written = std::invoke(write, *e->membership, member, now, taking<membership_effects>{*this, now, out, e});
   // Send the signed operation to the expelled node now instead of waiting for its next message.
+  // A node believes only this operation. If it believed mere reports, a few liars could make any node leave.
   if (written) e->membership->peer_up(member, now, taking<membership_effects>{*this, now, out, e});
   return written;
 }

@@ -7,6 +7,9 @@
 
 #include <algorithm>
 
+// Members do not compact the history on their own, because compaction makes operations final. A member that is being
+// expelled could otherwise keep the expulsion from cancelling its operations.
+//
 // The owner's signature names the checkpoint's past. Otherwise a member could repeat the signature on top of other
 // blocks, to save what an expulsion has cancelled, or to get a new share.
 //
