@@ -120,7 +120,7 @@ expected<unit> start_without_parts(node_core& core, node_options options, node_t
   core.router = caf::actor_cast<router_actor>(tuning.stand_in_router(core));
   core.posts = std::make_shared<post_queue>(std::make_shared<router_actor>(core.router));
   core.catalog = std::make_shared<internal::engine_catalog>();
-  return internal::start_handles(core, {}, options.limits.memory_bytes, tuning.first_sweep_ms);
+  return internal::start_handles(core, {}, options.limits.memory_bytes, true);
 }
 
 } // namespace
@@ -360,7 +360,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   result->parts_ = std::move(parts);
   result->parts_->own(transports);
   core->catalog = std::make_shared<internal::engine_catalog>();
-  HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes, tuning.first_sweep_ms));
+  HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes, false));
   if (core->sessions) core->sessions->set_link_timeout(link_timeout_ms);
   if (loaded) loaded->add_node(core);
 

@@ -64,8 +64,6 @@ struct node_tuning {
   std::function<bool(const identity& node)> also_knows = {};
   /// If it is set, the node has engines and their handles, and no other part. The result takes the router's place.
   std::function<caf::strong_actor_ptr(node_core&)> stand_in_router = {};
-  /// How soon after making a handle the node looks whether it is still in use. 0: at the next of its regular sweeps.
-  time_ms first_sweep_ms = 0;
 };
 
 class post_queue;

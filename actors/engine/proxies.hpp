@@ -44,8 +44,8 @@ expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, 
                                                          std::span<const handler_types> handlers = {});
 
 /// Gives a starting node its proxy_context, and registers the service for actors_protocol. With hanse::remoting, it
-/// also starts the sessions. See node_tuning for `first_sweep_ms`.
-expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes, time_ms first_sweep_ms);
+/// also starts the sessions. See handle_rules for `sweeps_early`.
+expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes, bool sweeps_early);
 
 /// Calls `done` when a local actor has handled the messages that it has now, or has ended before.
 void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,

@@ -54,10 +54,10 @@ private:
 
 } // namespace
 
-expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes, time_ms first_sweep_ms) {
+expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes, bool sweeps_early) {
   const handle_rules rules{.ends_at_loss = core.replaces_middleman,
                            .shares_registry = core.system.has_middleman() && !remoting::of(core.system),
-                           .first_sweep_ms = first_sweep_ms == 0 ? handle_sweep_ms : first_sweep_ms};
+                           .sweeps_early = sweeps_early};
   const auto context = core.proxies = std::make_shared<proxy_context>(core, rules);
   core.handles = {context, &context->handles};
   context->turns = std::make_unique<turn_channel>();

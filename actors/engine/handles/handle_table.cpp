@@ -18,6 +18,8 @@ namespace {
 
 /// A search for unused proxies looks at no more than this many entries for each proxy that was asked for.
 constexpr std::size_t entries_searched_per_request = 64;
+/// See handle_rules::sweeps_early. Shorter: more requests still wait for their answers.
+constexpr time_ms second_sweep_ms = 20;
 
 std::uint64_t next_epoch() {
   static std::atomic<std::uint64_t> last{0};
@@ -77,7 +79,7 @@ void handle_table::entry_index::remove(const key& k, const entry& e) {
 
 const handle_table::entry_index& handle_table::index() {
   if (index_) return *index_;
-  index_.emplace();
+  index_ = std::make_unique<entry_index>();
   for (const auto& [k, e] : remotes_) index_->add(k, e);
   return *index_;
 }
@@ -363,7 +365,8 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
   as_remote(handle).home_node = same_as != 0 ? services_->self : e.home_node;
   if (is_charged) as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
-  context_.plan_sweep(rules_.first_sweep_ms);
+  has_new_proxies_ = rules_.sweeps_early;
+  context_.plan_sweep(rules_.sweeps_early ? 0 : handle_sweep_ms);
   return handle;
 }
 
@@ -699,8 +702,9 @@ handle_table::sweep_result handle_table::sweep(time_ms now, time_ms lag_ms) {
     calls_pruned_ms_ = now;
     std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
   }
+  const auto pause_ms = std::exchange(has_new_proxies_, false) ? second_sweep_ms : handle_sweep_ms;
   if (!remotes_.empty() || !references_.empty() || !pins_.empty() || !named_.empty() || !watches_.empty())
-    context_.plan_sweep();
+    context_.plan_sweep(pause_ms);
   return swept;
 }
 

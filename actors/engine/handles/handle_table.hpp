@@ -43,7 +43,9 @@ struct handle_rules {
   /// lost, and later handles get another one.
   bool ends_at_loss = false;
   bool shares_registry = false; ///< CAF's own middleman is loaded, and needs CAF's registry as it is
-  time_ms first_sweep_ms = 0;   ///< a new proxy plans a sweep after this time, unless one is planned
+  /// Unused proxies go while they are still in the processor's cache, which thousands of simulated nodes share. A new
+  /// proxy plans a sweep at once, and another one for when the answer to its request has usually come.
+  bool sweeps_early = false;
 };
 
 /// Thread-safe. It never locks an actor while it is locked itself, because `link_to` locks in the other order.
@@ -253,7 +255,7 @@ private:
 
   std::mutex mutex_; ///< guards the members below
   std::map<key, entry> remotes_;
-  std::optional<entry_index> index_; ///< of `remotes_`; the first search makes it, so other nodes pay nothing for it
+  std::unique_ptr<entry_index> index_; ///< of `remotes_`; the first search makes it, so other nodes pay nothing for it
   quota<> remote_shares_{services_->capacity().remote_handles};
   std::map<identity, watch> watches_;
   reference_table references_{services_->capacity().held_references};
@@ -264,6 +266,7 @@ private:
   std::map<caf::actor_id, caf::weak_actor_ptr> named_, newly_named_;
   time_ms renewed_ms_, calls_pruned_ms_ = 0;
   std::size_t requests_since_search_ = 0; ///< see `has_capacity_for`
+  bool has_new_proxies_ = false;          ///< since the last sweep, if it `sweeps_early`
 };
 
 } // namespace hanse::internal
