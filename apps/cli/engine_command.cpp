@@ -267,7 +267,8 @@ void add_commands_for_engine_life(CLI::App& e, command_context& context) {
   auto [deleting, deletion] =
       about_engine<delete_engine_request>(e, context, "delete", "Stop an engine and delete its key and data for good",
                                           "sums", "delete the engine", print_engine_name, engine_data_timeout);
-  deleting.add_flag("--force", deletion.force, "Even if it has undelivered messages, which are then lost");
+  deleting.add_flag("--force", deletion.force,
+                    "Even if it has undelivered messages or dead letters, which are then lost");
 
   add_question<stored_engines_request>(e, context, "list", "List the engines that a node keeps, also stopped ones",
                                        "hanse engine list", "list the engines", print_stored_engines);

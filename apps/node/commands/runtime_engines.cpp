@@ -183,12 +183,18 @@ expected<unit> check_has_delivered(engine_host& h, const engine_record& e) {
   add_family(h, e.id, family);
   auto ending = h.deleted_siblings();
   ending.insert(family.begin(), family.end());
-  for (const auto& sender : family)
+  for (const auto& sender : family) {
+    const auto who = sender == e.id ? "the engine" : "its child " + to_string(sender);
     if (const auto receivers = await_own_messages(h.node(), sender, ending); !receivers.empty())
       return error{errc::permission_denied,
-                   (sender == e.id ? "the engine" : "its child " + to_string(sender)) +
-                       " has the only copy of undelivered messages, for example to " + to_string(*receivers.begin()) +
+                   who + " has the only copy of undelivered messages, for example to " + to_string(*receivers.begin()) +
                        "; let it run until its receivers have them. `hanse engine delete --force` loses them"};
+    if (has_dead_letter_to_others(h.node(), sender, ending))
+      return error{errc::permission_denied,
+                   who + " has the only copy of messages that it could not deliver; retry or drop what " +
+                       "`hanse engine failed " + (sender == e.id ? e.name : to_string(sender)) +
+                       "` lists. `hanse engine delete --force` loses them"};
+  }
   return ok();
 }
 

@@ -190,6 +190,15 @@ std::set<identity> await_own_messages(node& n, const identity& engine, const std
   }
 }
 
+bool has_dead_letter_to_others(node& n, const identity& engine, const std::set<identity>& ignored) {
+  const auto disk = n.core()->durable->disk();
+  return disk && has_message(internal::rows_of(*disk, engine), internal::row_kind::dead_letter, [&](const envelope& e) {
+           const auto call = internal::read_call(e.body.view());
+           return e.source == engine && !ignored.contains(e.destination) && !internal::is_any_answer(e) &&
+                  !(call && internal::is_sibling_message(e, call->header));
+         });
+}
+
 bool has_undelivered(node& n, const identity& engine) {
   return has_stored_call(n, engine, [](const envelope&) { return true; });
 }

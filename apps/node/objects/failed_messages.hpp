@@ -39,6 +39,9 @@ bool has_undelivered(node& n, const identity& engine);
 /// few seconds to deliver them. The messages of a resharding do not count; see `holds_messages`.
 std::set<identity> await_own_messages(node& n, const identity& engine, const std::set<identity>& ignored);
 
+/// Whether the engine keeps a message that it has sent as a dead letter, unless its receiver is `ignored`.
+bool has_dead_letter_to_others(node& n, const identity& engine, const std::set<identity>& ignored);
+
 /// Returns the last change that an engine has stored, also if it does not run.
 std::optional<internal::resharding_state> spread_of(node& n, const identity& engine);
 

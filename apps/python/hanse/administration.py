@@ -80,5 +80,5 @@ class Administration(abc.ABC):
         await self._link.ask("resume_engine", engine=engine)
 
     async def delete_engine(self, engine: str, *, force: bool = False) -> None:
-        """Stops an engine, and deletes its key and data for good. If it has undelivered messages, that needs `force`."""
+        """Stops an engine, and deletes its key and data for good. Undelivered messages or dead letters need `force`."""
         await self._link.ask("delete_engine", engine=engine, force=force)

@@ -1,6 +1,7 @@
 """Durable engines in Python. Usage: run.sh HANSE durable_test.py"""
 
 import asyncio
+import json
 import os
 import re
 import shutil
@@ -96,6 +97,14 @@ class Reporter(Counter):
 
     def lost(self, caller):
         return self.store.get("lost"), len(list(self.context.given_up()))
+
+
+class Refuser:
+    def __init__(self, context):
+        pass
+
+    def add(self, caller, more):
+        raise hanse.Error("permission_denied", "the books are closed")
 
 
 class Durable(NodeTest):
@@ -275,6 +284,21 @@ class Durable(NodeTest):
         reporter = a.remote(await a.durable_engine("counter/1.0", name="reporter")(Reporter))
         await reporter.doom()
         await self.until(reporter.lost, (["add", "no number"], 0))
+
+    async def test_an_engine_is_deleted_only_when_its_messages_that_were_refused_are_settled(self):
+        a = await self.start()
+        refuser = await a.durable_engine("counter/1.0", name="refuser")(Refuser)
+        _, counter = await self.counter(a, "sender")
+        await counter.pass_on(refuser.identity)
+
+        async def dead_letters():
+            return [m["number"] for m in json.loads(await self.shell("--json", "engine", "failed", "sender"))["messages"]]
+
+        while not (numbers := await dead_letters()):
+            await asyncio.sleep(0.05)
+        self.assertIn("hanse engine failed sender", await self.shell("engine", "delete", "sender", fails=True))
+        await self.shell("engine", "drop", "sender", str(numbers[0]))
+        await self.shell("engine", "delete", "sender")
 
     async def test_no_name_of_an_event_breaks_the_metrics(self):
         with socket.create_server(("127.0.0.1", 0)) as free:
