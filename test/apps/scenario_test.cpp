@@ -40,10 +40,10 @@ TEST_CASE("nodes get names, counts, defaults and their own settings") {
   REQUIRE_MESSAGE(s, s.error().detail);
   REQUIRE(s->nodes.size() == 4);
   CHECK(s->nodes[3].name == "w3");
-  CHECK(s->nodes[0].config["log"]["level"] == "error");
-  CHECK(s->nodes[1].config["log"]["level"] == "debug");
-  CHECK(s->nodes[1].config["engines"][0]["name"] == "d");
-  CHECK(s->nodes[1].config["listen"][0] == "tls://127.0.0.1:0");
+  CHECK(s->nodes[0].config->at("log")["level"] == "error");
+  CHECK(s->nodes[1].config->at("log")["level"] == "debug");
+  CHECK(s->nodes[1].config->at("engines")[0]["name"] == "d");
+  CHECK(s->nodes[1].config->at("listen")[0] == "tls://127.0.0.1:0");
   CHECK(s->timeout == std::chrono::seconds{5});
 }
 
@@ -227,7 +227,7 @@ TEST_CASE("for processes, work and faults become steps that start, run and check
   CHECK(
       kinds ==
       "add domain_create domain_join topic_create topic_subscribe schedule domain_check topic_check invariants ping ");
-  CHECK(s->nodes[2].config["engines"][0]["type"] == "echo");
+  CHECK(s->nodes[2].config->at("engines")[0]["type"] == "echo");
 }
 
 } // namespace scenario_test

@@ -239,13 +239,13 @@ class Starts(Simulation):
         times = self.times(chatters(20, self.GO, wait(5), faults=[{"do": "churn", "session_ms": 0}], duration_ms=5000), "engines", "started")
         self.assertEqual([len(starts) for starts in times.values()], 20 * [1])
 
-    def test_the_first_starts_of_whole_nodes_do_not_count_as_work(self):
+    def test_the_first_starts_do_not_count_as_work(self):
         Path("s.json").write_text(json.dumps(chatters(
             3, wait(2), faults=[{"do": "crash", "from": "node1", "at_ms": [500], "length_ms": 100}], duration_ms=2000,
             steps_begin="with_faults", figures=[{"name": "restarts", "event": "started", "since": "work"}])))
-        self.call(HANSE, "sim", "compare", "s.json", "--repeat", "1")
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "fidelity=nodes,engines", "--repeat", "1")
         runs = csv.DictReader(Path("compare-runs.csv").read_text().splitlines())
-        self.assertEqual([(run["events:started"], run["restarts"]) for run in runs], [("1", "1")])
+        self.assertEqual([(run["events:started"], run["restarts"]) for run in runs], 2 * [("1", "1")])
 
     def test_wrong_churn_and_wrong_late_nodes_are_refused(self):
         for text, keys in {'expected "session_ms"': {}, "sessions need a mean": {"session_ms": 9, "distribution": "pareto"},

@@ -15,7 +15,6 @@
 #include <ctime>
 #include <fcntl.h>
 #include <fstream>
-#include <malloc.h>
 #include <map>
 #include <poll.h>
 #include <sys/prctl.h>
@@ -41,15 +40,6 @@ bool is_blocked_process(pid_t pid) {
   std::getline(std::ifstream{"/proc/" + std::to_string(pid) + "/stat"}, status);
   const auto name_end = status.rfind(')');
   return name_end == status.npos || status.compare(name_end, 3, ") S") == 0;
-}
-
-/// The tasks of a simulation take turns, so they can share one heap. With a heap that grows in large steps, a short run
-/// takes about a tenth less time.
-void tune_heap() {
-#ifdef __GLIBC__
-  ::mallopt(M_ARENA_MAX, 1);
-  ::mallopt(M_TOP_PAD, 4 << 20);
-#endif
 }
 
 constexpr int looks_at_standstill = 4; // within its limit; with fewer, a hang is seen later
@@ -114,7 +104,6 @@ expected<unit> forked_runs::start(std::uint64_t number, const work& job, bool is
   const auto pid = ::fork();
   if (pid == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    tune_heap();
     internal::assertion_log = ::fdopen(writing.get(), "w"); // it takes the place of the result
     report_crash_site_to(writing.get());
     if (!leaves_files) ::setenv("TMPDIR", directory.c_str(), 1);

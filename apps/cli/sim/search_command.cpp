@@ -245,7 +245,7 @@ private:
     const bool allows_adversary = t->has_engine_messages && !plan_.has_bare_nodes; // it sits at the routers
     explorer_.emplace(plan_.scenario, a_.from_seed,
                       sim::search_setup{events_, t->coverage, t->usual_handlers, allows_adversary, judges_progress,
-                                        script(), has_programs(plan_)});
+                                        script(), runs_programs(plan_)});
     return true;
   }
 

@@ -1,6 +1,5 @@
 #include "hanse/cli/sim/trial_runs.hpp"
 
-#include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
@@ -145,10 +144,6 @@ verdict_kind verdict_of_death(const error& why) {
   return why.code == errc::cancelled ? verdict_kind::could_not_run : verdict_kind::failed;
 }
 
-bool has_programs(const scenario_file& plan) {
-  return std::ranges::any_of(plan.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); });
-}
-
 nlohmann::json trial_as_json(const trial& t) {
   return t;
 }
@@ -168,7 +163,7 @@ trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs
 }
 
 void trial_runs::expect_scenario(const scenario_file& plan) {
-  waits_for_python_ = has_step(plan.steps, "check_python") || has_programs(plan);
+  waits_for_python_ = has_step(plan.steps, "check_python") || runs_programs(plan);
   checking_max_ = std::chrono::ceil<std::chrono::seconds>(longest_history_check(plan.steps));
 }
 

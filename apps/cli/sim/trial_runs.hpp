@@ -41,9 +41,6 @@ trial trial_from_json(const nlohmann::json& stored);
 /// Returns the verdict on a run whose process has ended without a result. `why` is an error of forked_runs.
 verdict_kind verdict_of_death(const error& why);
 
-/// Returns whether the scenario has engines that are programs.
-bool has_programs(const scenario_file& plan);
-
 class trial_runs {
 public:
   /// `jobs`, `abort` and `idle` are those of forked_runs.

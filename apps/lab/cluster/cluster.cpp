@@ -79,9 +79,6 @@ struct cluster::node {
   std::string name;
   json config; ///< without the programs; null after `prepare` if it has none
   std::vector<engine_program> programs;
-  fs::path directory;
-
-  fs::path config_file() const { return directory / "config.json"; }
 };
 
 cluster::cluster(const scenario_file& plan, const cluster_options& options, app::platform& place)
@@ -93,7 +90,7 @@ cluster::cluster(const scenario_file& plan, const cluster_options& options, app:
   platform_.record_to(&journal);
   for (const auto& n : plan_.nodes) {
     numbers_[n.name] = nodes_.size();
-    auto& entry = nodes_.emplace_back(node{n.name, n.config, {}, options_.directory / n.name});
+    auto& entry = nodes_.emplace_back(node{n.name, *n.config, {}});
     entry.programs = take_programs(entry.config);
   }
   std::uint64_t first = 0;
@@ -111,6 +108,10 @@ cluster::~cluster() {
 
 const cluster::node& cluster::find(const std::string& name) const {
   return nodes_[numbers_.at(name)]; // the scenario has been checked, so the name exists
+}
+
+expected<node_config> cluster::settings_of(const node& n) const {
+  return parse_node_config(provisional_config(n.config, directory()), directory() / n.name / "config.json");
 }
 
 expected<unit> cluster::prepare(step_scope& scope) {
@@ -162,8 +163,8 @@ expected<unit> cluster::make_keys(const node& n) {
       note(endpoint{n.name, engine.at("name")}.text());
     return ok();
   }
-  HANSE_CHECK(make_private_directory(n.directory));
-  HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
+  HANSE_CHECK(make_private_directory(directory() / n.name));
+  HANSE_TRY(const auto config, settings_of(n));
   auto& random = platform_.random();
   if (const auto known = platform_.identity_of(n.name)) {
     identities_.put(n.name, to_string(*known));
@@ -205,7 +206,7 @@ expected<unit> cluster::start_all(step_scope& scope) {
 /// A step may need these identities while a fault keeps their node from answering.
 void cluster::learn_engines(const node& n, step_scope& scope) {
   if (plan_.has_bare_nodes) return; // make_keys has noted them all
-  for (const auto& engine : plan_.nodes[numbers_.at(n.name)].config.value("engines", json::array()))
+  for (const auto& engine : plan_.nodes[numbers_.at(n.name)].config->value("engines", json::array()))
     if (const auto name = engine.value("name", ""); plan_.used_engines.contains(name))
       (void)identity_of({n.name, name}, scope); // the step that needs it reports the error
 }
@@ -287,14 +288,14 @@ expected<program_launch> cluster::launch_of(const node& n, const engine_program&
     peers.push_back(identity_at(other));
     peer_nodes.push_back(other.name);
   }
-  HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
+  HANSE_TRY(const auto config, settings_of(n));
   HANSE_TRY(const auto given, parse_json(program.parameters));
   HANSE_TRY(const auto parameters, fill(given, scope));
   program_launch launch{
       program.name,
       program.maelstrom,
       {"HANSE_CLIENT_SOCKET=" + (config.data_path() / "client.sock").string(),
-       "HANSE_NODE_DIRECTORY=" + n.directory.string(), "HANSE_ENGINE=" + program.name,
+       "HANSE_NODE_DIRECTORY=" + (directory() / n.name).string(), "HANSE_ENGINE=" + program.name,
        "HANSE_IDENTITY=" + identity_at(n), "HANSE_PEERS=" + joined(peers, " "),
        "HANSE_PEER_NODES=" + joined(peer_nodes, " "), "HANSE_PARAMETERS=" + to_line(parameters),
        "HANSE_KEY_FILE=" + (config.data_path() / "engines/clients" / (program.name + ".key")).string()},

@@ -200,6 +200,7 @@ private:
   struct node;
 
   const node& find(const std::string& name) const;
+  expected<node_config> settings_of(const node& n) const;
   expected<unit> make_keys(const node& n);
   expected<unit> share_peers(step_scope& scope);
   expected<unit> run_start_hooks(const std::string& name, step_scope& scope);

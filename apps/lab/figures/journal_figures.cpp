@@ -72,20 +72,19 @@ double traffic_of_figure(const declared_figure& f, const run_history& history, c
 
 /// Error: `bad_value`.
 expected<double> number_of_report(const reported_event& event, const std::string& field) {
-  const auto found = event.fields.find(field);
-  if (found != event.fields.end())
-    if (const auto number = number_in(found->second)) return *number;
+  const auto found = event.field(field);
+  if (found)
+    if (const auto number = number_in(std::string{*found})) return *number;
   const auto report = "a report of \"" + printable(event.name) + "\" at " + event.node;
-  if (found == event.fields.end()) return error{errc::bad_value, report + " has no field \"" + printable(field) + '"'};
+  if (!found) return error{errc::bad_value, report + " has no field \"" + printable(field) + '"'};
   return error{errc::bad_value,
-               report + " has no number in \"" + printable(field) + "\", but " + printable(found->second, 40)};
+               report + " has no number in \"" + printable(field) + "\", but " + printable(*found, 40)};
 }
 
 bool is_report_of(const declared_figure& f, const reported_event& event) {
   return event.name == f.event && std::ranges::all_of(f.where, [&event](const auto& wanted) {
-           const auto found = event.fields.find(wanted.first);
-           return found != event.fields.end() ? found->second == wanted.second
-                                              : wanted.first == "node" && event.node == wanted.second;
+           const auto found = event.field(wanted.first);
+           return found ? *found == wanted.second : wanted.first == "node" && event.node == wanted.second;
          });
 }
 
@@ -93,7 +92,7 @@ bool is_report_of(const declared_figure& f, const reported_event& event) {
 expected<unit> check_where(const declared_figure& f, const run_history& history) {
   if (std::ranges::count(history.events, f.event, &reported_event::name) == 0) return ok();
   for (const auto& wanted : f.where) {
-    const auto has_it = [&](const reported_event& e) { return e.name == f.event && e.fields.contains(wanted.first); };
+    const auto has_it = [&](const reported_event& e) { return e.name == f.event && e.field(wanted.first); };
     if (wanted.first != "node" && std::ranges::none_of(history.events, has_it))
       return error{errc::bad_value,
                    "no report of \"" + printable(f.event) + "\" has a field \"" + printable(wanted.first) + '"'};

@@ -138,7 +138,7 @@ expected<std::string> export_cluster(const scenario_file& plan, bool for_kuberne
           errc::bad_config,
           "Kubernetes allows names of at most 52 of a-z, 0-9 and \"-\", which do not end in \"-\"; rename the node " +
               name};
-    auto config = base;
+    auto config = *base;
     HANSE_CHECK(fill_for_export(config, name));
     HANSE_TRY(const auto settings, parse_node_config(to_line(config), "config.json"));
     const auto& key = keys.at(name);

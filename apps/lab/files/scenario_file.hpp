@@ -25,7 +25,8 @@ inline constexpr const char* loopback_listen = "tls://127.0.0.1:0";
 
 struct scenario_node {
   std::string name;
-  nlohmann::json config; ///< complete, relative to the node's own directory
+  /// Complete, and relative to the node's own directory. The bare nodes of a group share theirs.
+  std::shared_ptr<const nlohmann::json> config;
 };
 
 /// What a step did.
@@ -119,6 +120,9 @@ std::string failed_engine_in_words(const std::string& node, const std::string& e
 
 /// Returns whether the scenario has work, faults or a domain. Its nodes are then linked before its steps.
 bool has_rules(const scenario_file& f);
+
+/// Returns whether an engine is a program, and not part of its node.
+bool runs_programs(const scenario_file& f);
 
 /// Returns whether the run has faults, at planned times or after events.
 bool has_faults(const scenario_file& f);

@@ -173,7 +173,7 @@ private:
 expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more) {
   used_file_finder finder;
   for (const auto& node : plan.nodes) {
-    auto config = node.config;
+    auto config = *node.config;
     for (const auto& program : take_programs(config)) finder.add_command(program.command);
     for (const auto& plugin : config.value("plugins", nlohmann::json::array()))
       if (plugin.is_string()) finder.add_plugin(plugin.get<std::string>());
@@ -189,7 +189,7 @@ std::set<fs::path> files_in_parameters(const scenario_file& plan) {
   std::set<fs::path> files;
   std::error_code missing; // most texts name no file
   for (const auto& node : plan.nodes)
-    for (const auto& engine : node.config.value("engines", nlohmann::json::array())) {
+    for (const auto& engine : node.config->value("engines", nlohmann::json::array())) {
       if (!engine.contains("parameters")) continue;
       for (const auto& value : engine.at("parameters").flatten())
         if (value.is_string() && fs::is_regular_file(value.get<std::string>(), missing))

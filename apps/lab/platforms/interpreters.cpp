@@ -111,8 +111,8 @@ void share_judges(const std::vector<scenario_step>& steps) {
 
 void share_interpreters(const scenario_file& plan) {
   all_interpreters().are_shared = true;
-  for (auto node : plan.nodes)
-    for (const auto& program : take_programs(node.config))
+  for (const auto& node : plan.nodes)
+    for (auto config = *node.config; const auto& program : take_programs(config))
       for (std::uint64_t hash_seed = 0; hash_seed < python_hash_seeds; ++hash_seed)
         if (const auto command = python_command_of(program.command))
           (void)socket_of_interpreter(program_interpreter(*command, hash_seed));

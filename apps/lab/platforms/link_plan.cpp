@@ -13,7 +13,7 @@ std::string obstacle_to_shaping(const scenario_file& plan, const std::vector<std
   for (std::size_t i = 0; i < plan.nodes.size(); ++i) {
     const auto& n = plan.nodes[i];
     if (identities[i].empty()) return "the key of " + n.name + " has a passphrase, or another node has the same key";
-    for (const auto& address : n.config.value("listen", nlohmann::json::array())) {
+    for (const auto& address : n.config->value("listen", nlohmann::json::array())) {
       const auto text = address.get<std::string>();
       if (!text.starts_with("tls:") && !text.starts_with("unix:") && !text.starts_with("spool:"))
         return n.name + " listens at " + text + ", and nodes shape only tls:// and unix://";

@@ -1,25 +1,14 @@
 // Reads the events of engines from the logs of processes. Logs on other machines come back while their nodes run.
 #pragma once
 
+#include "hanse/lab/record/reported_event.hpp"
+
 #include <chrono>
 #include <filesystem>
-#include <map>
 #include <string>
 #include <vector>
 
 namespace hanse::app {
-
-struct reported_event {
-  std::int64_t at_us = 0;
-  std::string node, name;
-  std::map<std::string, std::string> fields = {}; ///< "engine", and the engine's own
-
-  /// A name that is taken gets an underscore at its end.
-  void add_field(std::string key, std::string value) {
-    while (fields.contains(key)) key += '_';
-    fields.emplace(std::move(key), std::move(value));
-  }
-};
 
 /// Times count from the creation of this object. Not thread-safe.
 class event_logs {

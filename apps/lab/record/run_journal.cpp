@@ -193,6 +193,7 @@ void run_journal::add(reported_event event) {
   std::lock_guard lock{mutex_};
   auto& events = history_.events;
   auto& latest = latest_.try_emplace(event.name, events.size()).first->second;
+  event.packed_fields.shrink_to_fit();
   events.push_back(std::move(event));
   if (events[latest].at_us <= events.back().at_us) latest = events.size() - 1;
 }
@@ -217,7 +218,7 @@ void run_journal::read_logs() {
   for (auto& event : logs_.read_on()) add(std::move(event));
 }
 
-std::vector<reported_event> run_journal::events_after(std::size_t known) {
+std::deque<reported_event> run_journal::events_after(std::size_t known) {
   read_logs();
   std::lock_guard lock{mutex_};
   return {history_.events.begin() + static_cast<std::ptrdiff_t>(known), history_.events.end()};

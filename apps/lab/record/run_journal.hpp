@@ -105,7 +105,7 @@ struct run_history {
   std::vector<call_sample> calls;         ///< only in a measured run
   std::vector<traffic_sample> traffic;    ///< the same
   std::vector<protocol_sample> protocols; ///< the same, but with the set-up
-  std::vector<reported_event> events;
+  std::deque<reported_event> events;
   std::vector<std::string> call_lines;     ///< each attempt as in the `history` of a load; only for Python
   std::deque<trace_moment> moments;        ///< only in a traced run
   std::size_t moments_dropped = 0;         ///< from the front, to bound the memory
@@ -183,7 +183,7 @@ public:
   std::vector<reported_event> lost_events() const;
 
   /// Returns the events after the first `known` ones. Later calls only add to the list.
-  std::vector<reported_event> events_after(std::size_t known);
+  std::deque<reported_event> events_after(std::size_t known);
 
   /// Returns the node that has reported this event most recently, if any has.
   std::optional<std::string> last_reporter(const std::string& event);

@@ -28,7 +28,7 @@ nlohmann::json record_of(const run_history& history, const sim::scenario& s, con
   for (const auto* list : {"faulty", "events", "calls", "faults"}) record[list] = json::array();
   for (const auto node : sim::faulty_nodes(actions)) record["faulty"].push_back(sim::node_name(s, node));
   for (const auto& e : history.events)
-    record["events"].push_back({{"at_us", e.at_us}, {"node", e.node}, {"event", e.name}, {"fields", e.fields}});
+    record["events"].push_back({{"at_us", e.at_us}, {"node", e.node}, {"event", e.name}, {"fields", e.fields()}});
   for (const auto& line : history.call_lines) record["calls"].push_back(json::parse(line));
   for (const auto& f : history.faults)
     record["faults"].push_back({{"kind", f.kind},

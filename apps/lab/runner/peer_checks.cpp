@@ -42,7 +42,7 @@ std::vector<group_engine> engines_of_groups(const scenario_file& f) {
   std::size_t first = 0;
   for (const auto& group : f.scenario.groups) {
     if (first >= f.nodes.size()) break;
-    for (const auto& engine : f.nodes[first].config.value("engines", json::array()))
+    for (const auto& engine : f.nodes[first].config->value("engines", json::array()))
       engines.push_back({group.name, engine});
     first += group.count;
   }
@@ -70,7 +70,7 @@ bool may_be_given(const identity& id, const std::vector<group_engine>& engines, 
     const auto key = load_edited_key_file(file);
     return !key || key->identity() == id;
   };
-  const auto has_tickets = [](const scenario_node& n) { return n.config.contains("peers"); };
+  const auto has_tickets = [](const scenario_node& n) { return n.config->contains("peers"); };
   return std::ranges::any_of(engines, has_key) || std::ranges::any_of(f.nodes, has_tickets);
 }
 

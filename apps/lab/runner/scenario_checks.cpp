@@ -95,7 +95,7 @@ std::string step_key(std::string path) {
 std::set<std::string> configured_engines(const scenario_file& f) {
   std::set<std::string> all;
   for (const auto& node : f.nodes)
-    for (const auto& engine : node.config.value("engines", json::array()))
+    for (const auto& engine : node.config->value("engines", json::array()))
       all.insert(endpoint{node.name, engine.value("name", "")}.text());
   return all;
 }
@@ -116,7 +116,7 @@ bool lacks_engines(const sim::fault_rule& rule, const scenario_file& f) {
   if (f.is_plain || f.is_judged || has_step(f.steps, "spawn_engine") || has_step(f.steps, "move_engine")) return false;
   const auto nodes = nodes_of(f.scenario, rule.from);
   return !nodes.empty() && std::ranges::all_of(nodes, [&](std::uint32_t i) {
-    return i < f.nodes.size() && f.nodes[i].config.value("engines", json::array()).empty();
+    return i < f.nodes.size() && f.nodes[i].config->value("engines", json::array()).empty();
   });
 }
 
@@ -139,8 +139,8 @@ std::vector<std::string> overruled_latencies(const json& root, const sim::scenar
 
 std::set<std::string> hiding_log_settings(const scenario_file& f) {
   std::set<std::string> keys;
-  for (auto node : f.nodes)
-    for (auto& key : remove_hiding_log_settings(node.config)) keys.insert(std::move(key));
+  for (const auto& node : f.nodes)
+    for (auto config = *node.config; auto& key : remove_hiding_log_settings(config)) keys.insert(std::move(key));
   return keys;
 }
 
@@ -148,7 +148,7 @@ void check_mirrors(problem_list& problems, const scenario_file& f) {
   const auto& s = f.scenario;
   const auto need_mirrors = [&](const std::string& path, const std::vector<std::uint32_t>& nodes) {
     const auto lacking = std::ranges::find_if(
-        nodes, [&](std::uint32_t node) { return node >= f.nodes.size() || !f.nodes[node].config.contains("mirror"); });
+        nodes, [&](std::uint32_t node) { return node >= f.nodes.size() || !f.nodes[node].config->contains("mirror"); });
     if (lacking != nodes.end())
       problems.add(path, sim::node_name(s, *lacking) +
                              R"( could not be recovered after a "disk_loss"; set "mirror" in its "config")");

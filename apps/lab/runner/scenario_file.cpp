@@ -314,12 +314,13 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
       n.problem("config", "this makes no configuration for " + longest + ": " + checked.error().detail);
     for (const auto& e : config.value("engines", json::array()))
       if (e.is_object() && e.contains("name") && e["name"].is_string()) names.engines.push_back(e["name"]);
-    if (f.has_bare_nodes) // it reads no other setting
+    if (f.has_bare_nodes) // it reads no other setting, and not even its name
       for (const auto* key : {"listen", "allow_private", "testing"}) config.erase(key);
-    const bool has_own_name = defaults.first.contains("name") || overrides.contains("name");
+    const bool is_shared = f.has_bare_nodes || defaults.first.contains("name") || overrides.contains("name");
+    const auto shared = std::make_shared<const json>(config);
     for (; name != end; ++name) {
-      if (!has_own_name) config["name"] = *name;
-      f.nodes.push_back({*name, config});
+      if (!is_shared) config["name"] = *name;
+      f.nodes.push_back({*name, is_shared ? shared : std::make_shared<const json>(config)});
     }
   });
 }
@@ -622,6 +623,14 @@ std::string failed_engine_in_words(const std::string& node, const std::string& e
 
 bool has_rules(const scenario_file& f) {
   return f.is_plain || !f.scenario.workload.empty() || !f.scenario.faults.empty() || f.schedule || f.scenario.domain;
+}
+
+bool runs_programs(const scenario_file& f) {
+  return std::ranges::any_of(f.nodes, [](const scenario_node& node) {
+    const auto engines = node.config->find("engines");
+    return engines != node.config->end() &&
+           std::ranges::any_of(*engines, [](const json& engine) { return engine.contains("command"); });
+  });
 }
 
 bool has_faults(const scenario_file& f) {

@@ -11,10 +11,6 @@
 namespace hanse::app {
 namespace {
 
-/// A node drops its unused handles after this time, while they are still in the processor's cache. Shorter: more
-/// requests still wait for their answers, and busy nodes make the same handles more often.
-constexpr time_ms first_sweep_ms = 20;
-
 /// Answers the two commands that steps may give a bare node.
 class bare_backend final : public node_backend {
 public:
@@ -98,9 +94,9 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
                                                           const std::function<void(node_options&)>& simulate) {
   auto tuning = std::make_shared<node_tuning>();
   tuning->stand_in_router = [&](node_core& core) { return network.attach(name, core); };
-  tuning->first_sweep_ms = first_sweep_ms;
   tuning->environment.is_monitored = false;
   tuning->environment.run_later = [&world = world_](time_ms delay_ms, std::function<void()> action) {
+    if (delay_ms == 0) return world.when_idle(std::move(action)); // a sweep then finds the engines done with a sender
     world.network().at_us(world.now_us() + 1000 * delay_ms, std::move(action));
   };
   tuning->environment.capacity = limits_;

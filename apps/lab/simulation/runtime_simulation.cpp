@@ -110,10 +110,10 @@ public:
     for (std::uint32_t i = 0; i < plan.nodes.size(); ++i) hosts_[names_[i]].index = i;
     if (plan.has_bare_nodes)
       bare_.emplace(world_, directory_);
-    else if (std::ranges::any_of(plan.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); }))
+    else if (runs_programs(plan))
       real_values_.emplace();
     world_.wires().has_relays =
-        std::ranges::any_of(plan.nodes, [](const auto& n) { return n.config.contains("relay"); });
+        std::ranges::any_of(plan.nodes, [](const auto& n) { return n.config->contains("relay"); });
     if (!plan.schedule && !sim::faulty_nodes(plan.actions).empty())
       for (const auto& rule : plan.scenario.faults) // a wrong name counts even if this seed aims at no round
         if (rule.count > 0 && !rule.round.empty()) world_.faulty().add_round_field(rule.round);
@@ -202,6 +202,8 @@ public:
       hosts_[twin].engines = h.engines;
       HANSE_CHECK(boot(twin, hosts_[twin]));
     }
+    // As on a whole node, the engines have been constructed when the start ends, so that is no part of the work.
+    if (bare_) wait([this] { return world_.is_idle(); });
     HANSE_CHECK(await_programs(name, scope));
     while (true) { // a fault may restart the node meanwhile
       auto status = ask(name, request_message(status_request{}), scope.left(), -1, scope);
@@ -670,9 +672,9 @@ private:
     bytes_of_ended_ += bytes_sent_by(*backend);
     const auto lose_power = [&] {
       if (is_twin(name)) world_.power_off(name);
-      if (world_.has_power(name)) run_.node(h.index).suffers(sim::trace_kind::crash, 0);
+      if (world_.has_power(name)) run_.suffer(sim::trace_kind::crash, h.index, 0);
     };
-    if (!is_twin(name)) run_.node(h.index).destroy();
+    if (!bare_ && !is_twin(name)) run_.node(h.index).destroy();
     if (crashes) lose_power();
     backend->life().begin_ending();
     std::exchange(h.programs, {}).clear();          // other tasks read the list while this one waits
@@ -826,7 +828,7 @@ expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& p
   for (std::size_t first = 0;
        const auto& group : plan.nodes.empty() ? std::vector<sim::node_group>{} : plan.scenario.groups) {
     const auto& n = plan.nodes[std::exchange(first, first + group.count)];
-    HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
+    HANSE_TRY(const auto config, simulated_config(provisional_config(*n.config, directory), directory / n.name));
     HANSE_CHECK(register_types(config));
     note_progress();
   }

@@ -64,17 +64,18 @@ std::vector<sim::engine_report> correct_reports(const std::string& name, step_wo
   const auto ends = ends_of_incarnations(w);
   std::vector<sim::engine_report> reports;
   std::size_t number = 0;
-  for (auto& event : w.nodes.journal.events_after(0)) {
+  for (const auto& event : w.nodes.journal.events_after(0)) {
     ++number;
     if (event.name != name || is_faulty(event.node, w)) continue;
-    tag_texts(event.fields);
-    if (const auto own = event.fields.find("engine_"); own != event.fields.end()) event.fields["engine"] = own->second;
-    for (auto& [key, value] : event.fields) value = to_line(value);
-    event.fields.emplace("node", to_line(event.node));
+    auto fields = event.fields();
+    tag_texts(fields);
+    if (const auto own = fields.find("engine_"); own != fields.end()) fields["engine"] = own->second;
+    for (auto& [key, value] : fields) value = to_line(value);
+    fields.emplace("node", to_line(event.node));
     const auto incarnation =
         std::ranges::count_if(ends, [&](auto& f) { return f.place == event.node && f.from_us < event.at_us; });
     reports.push_back({static_cast<time_ms>(std::max<std::int64_t>(0, event.at_us)) / 1000, event.node, name,
-                       std::move(event.fields), static_cast<std::uint32_t>(incarnation), number});
+                       std::move(fields), static_cast<std::uint32_t>(incarnation), number});
   }
   return reports;
 }
@@ -112,7 +113,7 @@ check_verdict ended_early(const error& why) {
 /// Notes which of these nodes a check should not have waited for.
 void note_nodes_without_engines(const std::vector<std::string>& awaited, step_work& w) {
   for (const auto& node : w.nodes.plan().nodes)
-    if (node.config.value("engines", nlohmann::json::array()).empty() && std::ranges::count(awaited, node.name) > 0)
+    if (node.config->value("engines", nlohmann::json::array()).empty() && std::ranges::count(awaited, node.name) > 0)
       w.nodes.journal.note_unjudged(node.name +
                                     R"( starts without engines; the key "nodes" can leave it out of the check)");
 }

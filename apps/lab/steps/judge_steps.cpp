@@ -6,6 +6,7 @@
 #include "hanse/lab/record/trace_page.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 namespace hanse::app {
 namespace {
@@ -20,9 +21,10 @@ std::optional<std::int64_t> highlight_judged(const nlohmann::json& verdict, cons
   };
   for (const auto index : verdict.at("events").get<std::vector<std::size_t>>()) {
     const auto& event = seen.events.at(index);
-    const auto earlier = std::ranges::count_if(std::span{seen.events}.first(index), [&](const reported_event& e) {
-      return e.at_us == event.at_us && e.node == event.node && e.name == event.name;
-    });
+    const auto earlier = std::ranges::count_if(
+        std::views::take(seen.events, static_cast<std::ptrdiff_t>(index)), [&](const reported_event& e) {
+          return e.at_us == event.at_us && e.node == event.node && e.name == event.name;
+        });
     highlight(event.at_us, event.node, event_key(event.name, static_cast<std::size_t>(earlier)));
   }
   for (const auto index : verdict.at("calls").get<std::vector<std::size_t>>()) {

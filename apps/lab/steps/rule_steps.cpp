@@ -63,10 +63,10 @@ step_result judge_work(step_work& w) {
 bool depends_on_links(const scenario_node& node) {
   static const std::set<std::string> neutral{"name",    "key_file", "data_dir", "allow_private", "testing",
                                              "engines", "plugins",  "log",      "limits"};
-  for (const auto& [key, value] : node.config.items())
+  for (const auto& [key, value] : node.config->items())
     if (!neutral.contains(key) && (key != "listen" || value != json::array({loopback_listen}))) return true;
   const auto is_program = [](const json& engine) { return engine.contains("command"); }; // it finds engines by name
-  return std::ranges::any_of(node.config.value("engines", json::array()), is_program);
+  return std::ranges::any_of(node.config->value("engines", json::array()), is_program);
 }
 
 /// Returns whether one of `steps`, or of the steps in them, expects that a call leaves and gets no answer.
@@ -403,7 +403,7 @@ bool is_set_up_step(const std::string& kind) {
 
 void link_peers(object_reader& in, scenario_file& f, const scenario_names& names) {
   const auto has_peers = [](const scenario_node& n) {
-    return std::ranges::any_of(n.config.value("engines", json::array()), [](const json& engine) {
+    return std::ranges::any_of(n.config->value("engines", json::array()), [](const json& engine) {
       return engine.contains("peers") || engine.contains("maelstrom");
     });
   };

@@ -59,7 +59,7 @@ std::vector<std::string> nodes_with(const std::string& engine, const scenario_fi
   const auto is_wanted = [&](const json& e) { return e.value("name", "") == engine; };
   std::vector<std::string> names;
   for (const auto& node : plan.nodes)
-    if (node.config.contains("engines") && std::ranges::any_of(node.config["engines"], is_wanted))
+    if (node.config->contains("engines") && std::ranges::any_of(node.config->at("engines"), is_wanted))
       names.push_back(node.name);
   return names.empty() ? sim::node_names(plan.scenario) : names;
 }
@@ -178,14 +178,6 @@ step_result start_programs(step_work& w) {
 }
 
 } // namespace
-
-bool runs_programs(const scenario_file& f) {
-  return std::ranges::any_of(f.nodes, [](const scenario_node& node) {
-    const auto engines = node.config.find("engines");
-    return engines != node.config.end() &&
-           std::ranges::any_of(*engines, [](const json& engine) { return engine.contains("command"); });
-  });
-}
 
 void start_programs_after_set_up(scenario_file& f) {
   const auto end = std::ranges::find_if_not(f.steps, is_set_up_step, &scenario_step::kind);

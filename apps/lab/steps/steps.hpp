@@ -113,9 +113,6 @@ void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
 /// Puts a step that links all nodes before the others, if engines have peers and no step links their nodes.
 void link_peers(object_reader& in, scenario_file& f, const scenario_names& names);
 
-/// Whether a node has an engine that is a program.
-bool runs_programs(const scenario_file& f);
-
 /// If the first steps set up a domain, lets the programs start after them, as they would at a real site.
 void start_programs_after_set_up(scenario_file& f);
 

@@ -25,6 +25,7 @@ run_state::run_state(const scenario& s, std::uint64_t seed_of_run, const run_pla
   judge.expect(s.expect);
   judge.set_names(node_names(s));
   if (s.domain && has_work) domain = std::make_unique<domain_setup>(s, seed, judge);
+  if (is_guest && s.fidelity == fidelity_level::engines) return; // such nodes have no parts to work with, or to judge
   for (std::uint32_t i = 0, count = s.node_count(); i < count; ++i) {
     const auto& added = *nodes.emplace_back(std::make_unique<workload_node>(*this, i));
     owners[added.node_id()] = owners[added.engine_id()] = i;

@@ -72,8 +72,14 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
   run_.has_idle_engines = !hindered_.empty() && run_.has_work && !run_.is_guest;
   world_.faulty().prepare(run_.hosts, schedule_);
   stage_.make_liar = [this](std::uint32_t i, byzantine_behaviour behaviour) { node(i).turn(behaviour); };
-  stage_.report = [this](trace_kind kind, std::uint32_t i, std::uint64_t x) { node(i).suffers(kind, x); };
+  stage_.report = std::bind_front(&simulated_run::suffer, this);
   world_.after(check_every_ms, [this] { check(); });
+}
+
+void simulated_run::suffer(trace_kind fault, std::uint32_t index, std::uint64_t x) {
+  run_.record(fault, index, x);
+  if (!run_.nodes.empty()) return node(index).suffers(fault, x);
+  if (fault == trace_kind::crash) world_.power_off(run_.hosts[index]);
 }
 
 void simulated_run::start_own_nodes() {

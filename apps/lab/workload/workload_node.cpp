@@ -34,11 +34,7 @@ void count_copy(run_state& run, const envelope& m, link_id link) {
 
 workload_node::workload_node(run_state& run, std::uint32_t index)
     : run_(run), index_(index), host_(run.hosts[index]), random_(run_stream(run.seed, first_node_stream + index)),
-      key_(run.is_guest ? run.world.key(host_) : key_pair::generate(random_)),
-      engine_key_(run.is_guest && run.what.fidelity == fidelity_level::engines
-                      ? key_
-                      : key_pair::generate(random_)), // it has no work
-
+      key_(run.is_guest ? run.world.key(host_) : key_pair::generate(random_)), engine_key_(key_pair::generate(random_)),
       skew_us_(1000 * (static_cast<std::int64_t>(random_.below(2 * skew_max_ms + 1)) - skew_max_ms)) {}
 
 workload_node::~workload_node() = default;
@@ -144,7 +140,6 @@ void workload_node::meet() {
 }
 
 void workload_node::suffers(trace_kind fault, std::uint64_t x) {
-  run_.record(fault, index_, x);
   if (fault == trace_kind::commit) run_.count("commits");
   if (fault == trace_kind::pause) paused_until_ = std::max(paused_until_, x);
   if (fault != trace_kind::crash) return;

@@ -520,6 +520,10 @@ bool world::run(time_ms until, const std::function<bool()>& done) {
   bool is_done = false;
   for (;;) {
     while (!(is_done = done && done()) && system_.jobs() > 0) step();
+    if (!is_done && !when_idle_.empty()) {
+      for (const auto& action : std::exchange(when_idle_, {})) action();
+      continue;
+    }
     if (is_done || now_ms() >= until) break;
     auto next = std::min({until, wires_->next_event_time(), commits_.next()});
     if (depth_ == 1) next = std::min(next, agenda_.next());

@@ -144,9 +144,10 @@ public:
 
   time_ms now_ms() const noexcept { return system_.now_us() / 1000; } ///< since the world began
   std::uint64_t now_us() const noexcept { return system_.now_us(); }
-  time_ms wall_ms() const noexcept;                             ///< since 1970, on a node whose clock is right
-  bool is_idle() const noexcept { return system_.jobs() == 0; } ///< no actor has work until time passes
-  std::uint64_t steps() const noexcept { return steps_; }       ///< how many messages its actors have handled
+  time_ms wall_ms() const noexcept; ///< since 1970, on a node whose clock is right
+  /// Whether no actor has work until time passes.
+  bool is_idle() const noexcept { return system_.jobs() == 0 && when_idle_.empty(); }
+  std::uint64_t steps() const noexcept { return steps_; } ///< how many messages its actors have handled
   void run_for(time_ms duration);
   bool run_until(const std::function<bool()>& done, time_ms timeout_ms = 60'000);
   void after(time_ms delay, std::function<void()> action); ///< while the world runs
@@ -209,6 +210,9 @@ public:
   /// From now on, an action that the network has for the present takes no time. Otherwise it takes a microsecond, which
   /// makes the timers that are set afterwards a millisecond late.
   void act_without_delay() { acts_without_delay_ = true; }
+
+  /// Runs an action as soon as no actor has work left, before time passes.
+  void when_idle(std::function<void()> action) { when_idle_.push_back(std::move(action)); }
 
   /// Gives each node that starts from now on a monotonic clock with an origin of its own, and another after a restart.
   void use_own_clocks() { has_own_clocks_ = true; }
@@ -335,6 +339,7 @@ private:
   std::optional<std::string> broken_;     ///< the first invariant that did not hold
   std::map<identity, std::string> names_; ///< of nodes
   sim::agenda agenda_, commits_;
+  std::vector<std::function<void()>> when_idle_;
   std::vector<life> lives_{1};
   seeded_system system_; ///< its last actors use the members above
   std::map<std::string, host> hosts_;

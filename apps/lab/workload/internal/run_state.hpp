@@ -72,7 +72,7 @@ struct run_state : run_place {
   std::uint64_t large_bytes = 0, copied_bytes = 0;   ///< of their first copies, and of all others
   std::vector<time_ms> published_ms;                 ///< by event number
   std::vector<time_ms> message_delays, event_delays; ///< one for each delivery
-  std::vector<std::unique_ptr<workload_node>> nodes;
+  std::vector<std::unique_ptr<workload_node>> nodes; ///< empty with "fidelity": "engines"
 };
 
 } // namespace hanse::sim

@@ -23,6 +23,7 @@ public:
   workload_node& node(std::uint32_t index) { return *run_.nodes[index]; }
 
   void start_own_nodes();
+  void suffer(trace_kind fault, std::uint32_t index, std::uint64_t x); ///< see world_stage::report
 
   /// Starts the schedule. With work, everything heals after `duration_ms`. Without, call `heal` after the faults.
   void begin();
