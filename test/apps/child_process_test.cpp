@@ -58,6 +58,21 @@ TEST_CASE("signals reach a process, even if it is stopped") {
   process->signal(SIGKILL); // nothing happens
 }
 
+TEST_CASE("a process has stopped when the call that stops it returns") {
+  temporary_directory dir;
+  process_starter starter;
+  auto process = starter.start(shell(dir, "echo $$; while :; do :; done"));
+  REQUIRE(process);
+  line_channel out{process->take_output(), 100, nullptr};
+  const auto status = "/proc/" + *out.read_line(soon()) + "/stat";
+  for (int round = 0; round < 20; ++round) {
+    process->signal(SIGSTOP);
+    CHECK(has(content_of(status), ") T "));
+    process->signal(SIGCONT);
+  }
+  process->signal(SIGKILL);
+}
+
 TEST_CASE("a missing program ends with status 127") {
   temporary_directory dir;
   process_starter starter;

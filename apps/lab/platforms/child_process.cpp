@@ -25,6 +25,17 @@ namespace {
 constexpr std::size_t tool_output_max = 4 << 20;           // bytes that are kept of each stream
 constexpr int deadline_check_ms = 100;                     // a tool may run this much longer than its deadline
 constexpr auto passing_on_grace = std::chrono::seconds{5}; // for a guard to kill its processes
+constexpr auto stopping_max = std::chrono::seconds{5}; // a debugger or a hanging disk can keep a process from stopping
+
+/// The threads of a child go on until one of them gets a processor and takes the signal.
+void await_stop(pid_t pid, int pidfd) noexcept {
+  for (const auto deadline = std::chrono::steady_clock::now() + stopping_max;
+       std::chrono::steady_clock::now() < deadline;) {
+    siginfo_t info{};
+    if (::waitid(P_PID, static_cast<id_t>(pid), &info, WSTOPPED | WNOHANG | WNOWAIT) != 0 || info.si_pid != 0) return;
+    if (pollfd ended{pidfd, POLLIN, 0}; ::poll(&ended, 1, 1) > 0) return;
+  }
+}
 
 /// Returns a descriptor that becomes readable when a child has ended. Before Linux 5.3, a thread waits for that.
 unique_fd watch_child(pid_t pid) {
@@ -172,10 +183,10 @@ void child_process::await_output(const wait_limit& limit) const {
 
 void child_process::signal(int number) const noexcept {
   const auto line = std::to_string(number) + '\n';
-  if (input_)
-    (void)::send(input_.get(), line.data(), line.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-  else if (pidfd_ && !status_ && ::kill(-pid_, number) != 0) // a new process has no group at first
-    ::kill(pid_, number);
+  if (input_) return (void)::send(input_.get(), line.data(), line.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  if (!pidfd_ || status_) return;
+  if (::kill(-pid_, number) != 0) ::kill(pid_, number); // a new process has no group at first
+  if (number == SIGSTOP) await_stop(pid_, pidfd_.get());
 }
 
 bool child_process::ended(steady_time deadline) {
