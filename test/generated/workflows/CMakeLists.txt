@@ -24,6 +24,9 @@ set_tests_properties(generated_workflows_key_stays_after_all PROPERTIES LABELS s
 # Turns that only refuse expired requests fill a commit. The engine must go on afterwards.
 add_test(NAME generated_workflows_full_commit COMMAND generated_workflows 1)
 set_tests_properties(generated_workflows_full_commit PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=1798917741909:1,3)
+# A hall at its quota rejects a question whose answer the desk no longer waits for.
+add_test(NAME generated_workflows_full_hall COMMAND generated_workflows 1 1799436130298)
+set_tests_properties(generated_workflows_full_hall PROPERTIES LABELS sim)
 # Calls to engines that do not exist fill the desk's outbox, so nobody holds the seat that impatient callers ask for.
 add_test(NAME generated_workflows_free_seat COMMAND generated_workflows 1 1799026001793)
 set_tests_properties(generated_workflows_free_seat PROPERTIES LABELS sim)

@@ -162,6 +162,7 @@ public:
   void quorum_note() {
     if (is_tiny) return; // it could be refused, and nobody would hear of that
     const auto p = any_note();
+    quorum_notes_.insert(p.number);
     calls_.push_back(w.call<void>(handle<desk_actor>("desk"), note_atom_v, std::to_string(p.number), p));
     w.run_for(below(300));
   }
@@ -440,7 +441,9 @@ private:
     w.expect(!at_desk.contains("ushered late"), "what an object sends keeps its order when its key moves");
     for (std::uint64_t number = 1; number < next_number_; ++number) {
       w.expect(count(at_hall, "noted late/", number) == 0, "the messages of a key keep their order");
-      w.expect(count(at_hall, "noted/", number) == count(at_desk, "sent/", number), "a message outlasts an outage");
+      const auto noted = count(at_hall, "noted/", number), sent = count(at_desk, "sent/", number);
+      const bool may_be_refused = is_overfilled_ && quorum_notes_.contains(number); // a full hall rejects questions
+      w.expect(noted == sent || (may_be_refused && noted == 0), "a message outlasts an outage");
     }
   }
 
@@ -472,6 +475,7 @@ private:
   std::vector<hanse::test::reply<void>> calls_;
   std::set<std::uint64_t> hurried_; ///< visits whose wait an operator has ended
   std::set<std::uint64_t> left_;    ///< glances whose caller has given up
+  std::set<std::uint64_t> quorum_notes_;
   std::set<hanse::identity> ghosts_;
   std::vector<time_ms> restored_ms_;
   std::uint64_t next_number_ = 1;
