@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/limit_books.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/lab/platforms/set_up_progress.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/own_messages.hpp"
 #include "hanse/node/engines/interfaces.hpp"
@@ -29,7 +30,7 @@ private:
     // hang.
     if (starts_left_ > 0) {
       --starts_left_;
-      test::time_advances.fetch_add(1, std::memory_order_relaxed);
+      note_progress();
     }
     const auto& core = *node_->core();
     const bool as_msgpack = r.arguments.msgpack.has_value();
@@ -77,6 +78,7 @@ expected<unit> bare_nodes::prepare(node_configs configs) {
   nlohmann::json last_engines;
   auto parsed = std::make_shared<const std::vector<engine_config>>();
   for (auto& [name, config] : configs) {
+    note_progress();
     if (config["engines"] != last_engines) {
       last_engines = config["engines"];
       if (last_engines.is_null()) config.erase("engines");

@@ -14,6 +14,7 @@
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/crash_site.hpp"
+#include "hanse/lab/platforms/set_up_progress.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/lab/record/body_summary.hpp"
@@ -41,11 +42,6 @@ namespace hanse::app {
 namespace {
 
 constexpr sim::range node_start_ms{20, 99}; // as long as a process takes
-
-/// Tells the watch for hangs that the simulator has done its own work for one more node, which takes no virtual time.
-void note_progress() {
-  test::time_advances.fetch_add(1, std::memory_order_relaxed);
-}
 
 /// Returns the configuration of a simulated node. Errors: `bad_config` also for settings that need a real machine.
 expected<node_config> simulated_config(const std::string& text, const std::filesystem::path& directory) {
