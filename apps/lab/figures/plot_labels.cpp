@@ -35,7 +35,7 @@ const label_unit* unit_in(std::string_view name) {
 }
 
 /// Returns the largest unit of which each value is a multiple with at most one decimal.
-const label_unit& handy_unit(const label_unit& own, const std::vector<std::string>& values) {
+label_unit handy_unit(const label_unit& own, const std::vector<std::string>& values) {
   const auto* best = &own;
   for (const auto& unit : label_units) {
     bool has_value = false;
@@ -99,7 +99,7 @@ std::pair<std::string, double> plot_labels::of_axis(const compared_parameter& p)
   const auto* own = unit_in(p.name);
   const auto words = given(p.name) ? *given(p.name) : words_of(p);
   if (!own) return {words, 1};
-  const auto& unit = handy_unit(*own, p.values);
+  const auto unit = handy_unit(*own, p.values);
   return {std::format("{} ({})", words, unit.name), unit.size / own->size};
 }
 
@@ -111,7 +111,7 @@ std::string plot_labels::of_value(const compared_parameter& p, const std::string
   if (!own) return words + plot_text(value);
   const auto number = number_in(value);
   if (!number) return words + plot_text(value) + (value.starts_with('[') ? ' ' + std::string{own->name} : "");
-  const auto& unit = handy_unit(*own, {value});
+  const auto unit = handy_unit(*own, {value});
   return std::format("{}{} {}", words, precise_number(*number * own->size / unit.size), unit.name);
 }
 
