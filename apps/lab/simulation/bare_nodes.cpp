@@ -4,7 +4,7 @@
 #include "hanse/actors/base/internal/limit_books.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
-#include "hanse/lab/platforms/set_up_progress.hpp"
+#include "hanse/lab/simulation/set_up_progress.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/own_messages.hpp"
 #include "hanse/node/engines/interfaces.hpp"

@@ -14,7 +14,6 @@
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/crash_site.hpp"
-#include "hanse/lab/platforms/set_up_progress.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/lab/record/body_summary.hpp"
@@ -25,6 +24,7 @@
 #include "hanse/lab/simulation/engine_watch.hpp"
 #include "hanse/lab/simulation/picture_recorder.hpp"
 #include "hanse/lab/simulation/plugin_controls.hpp"
+#include "hanse/lab/simulation/set_up_progress.hpp"
 #include "hanse/lab/simulation/shared_adverts.hpp"
 #include "hanse/lab/simulation/simulated_mirror.hpp"
 #include "hanse/lab/simulation/simulated_program.hpp"
@@ -320,7 +320,10 @@ public:
   void share_peers(const std::vector<std::pair<std::string, std::string>>& engines,
                    std::map<std::string, identity> peers) override {
     const auto shared = std::make_shared<const internal::peer_list>(std::move(peers));
-    for (const auto& [node, engine] : engines) hosts_.at(node).engines.peers[engine] = shared;
+    for (const auto& [node, engine] : engines) {
+      hosts_.at(node).engines.peers[engine] = shared;
+      note_progress();
+    }
   }
 
   std::optional<traffic_sample> sent() override {

@@ -5,7 +5,7 @@
 
 namespace hanse::app {
 
-/// Says that the laboratory has done its own work for one more node, which takes no virtual time.
+/// Says that the simulator has done its own work for one more node, which takes no virtual time.
 inline void note_progress() {
   test::time_advances.fetch_add(1, std::memory_order_relaxed);
 }
