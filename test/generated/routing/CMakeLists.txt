@@ -8,3 +8,6 @@ if(HANSE_NEW_SEEDS)
   add_test(NAME generated_routing_new_seeds COMMAND generated_routing ${HANSE_NEW_SEEDS} ${HANSE_FIRST_SEED})
   set_tests_properties(generated_routing_new_seeds PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 endif()
+# A member that was paused in one episode gets its trial call in the next.
+add_test(NAME generated_routing_earlier_pause COMMAND generated_routing 1 15225253270837)
+set_tests_properties(generated_routing_earlier_pause PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

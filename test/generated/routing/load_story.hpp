@@ -83,6 +83,9 @@ private:
     const time_ms timeout_ms = 2000, slow_ms = 1200 + below(8000);
     const auto percent = 30 + below(31), every = 50 + below(51);
     w_.note("one call in " + std::to_string(every) + " takes " + std::to_string(slow_ms) + " ms");
+    // A member may be paused since an earlier episode. That pause ends within a minute, when it answers a trial call.
+    w_.run_for(60'000);
+    service_.offer(percent, 3000, [&] { service_.call(service_.domain, options_, timeout_ms); });
     std::uint64_t made = 0;
     service_.offer(percent, 20'000, [&] {
       service_.call(service_.domain, options_, timeout_ms, ++made % every == 20 ? slow_ms : 0);
