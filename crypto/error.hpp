@@ -100,34 +100,40 @@ struct unit {
   friend bool operator==(unit, unit) { return true; }
 };
 
-/// A value or an error: a small subset of C++23's std::expected<T, error>, which will replace it.
+/// A value or an error: like std::expected<T, error>, but an error or a code converts to it.
 template <class T>
 class [[nodiscard]] expected {
 public:
   using value_type = T;
 
-  expected(const T& value) : value_(value), holds_(holds::value) {}        // NOLINT: implicit like std::expected
-  expected(T&& value) : value_(std::move(value)), holds_(holds::value) {}  // NOLINT
-  expected(hanse::error e) : error_(std::move(e)), holds_(holds::error) {} // NOLINT
-  expected(errc c) : error_(c), holds_(holds::error) {}                    // NOLINT
+  expected(const T& value) : value_(value), has_value_(true) {}         // NOLINT: implicit like std::expected
+  expected(T&& value) : value_(std::move(value)), has_value_(true) {}   // NOLINT
+  expected(hanse::error e) : error_(std::move(e)), has_value_(false) {} // NOLINT
+  expected(errc c) : error_(c), has_value_(false) {}                    // NOLINT
 
-  expected(const expected& other) requires std::is_copy_constructible_v<T> {
-    if (other.holds_ == holds::value) ::new (&value_) T(other.value_);
-    if (other.holds_ == holds::error) ::new (&error_) hanse::error(other.error_);
-    holds_ = other.holds_;
-  }
+  expected(const expected& other) requires std::is_copy_constructible_v<T> { construct_from(other); }
+  expected(expected&& other) noexcept(std::is_nothrow_move_constructible_v<T>) { construct_from(std::move(other)); }
 
-  expected(expected&& other) noexcept(std::is_nothrow_move_constructible_v<T>) { take(other); }
-
+  /// If the value's constructor throws, this holds `errc::internal` afterwards.
   expected& operator=(expected other) noexcept(std::is_nothrow_move_constructible_v<T>) {
-    clear();
-    take(other);
+    destroy();
+    if constexpr (std::is_nothrow_move_constructible_v<T>) {
+      construct_from(std::move(other));
+    } else {
+      try {
+        construct_from(std::move(other));
+      } catch (...) {
+        ::new (&error_) hanse::error(errc::internal);
+        has_value_ = false;
+        throw;
+      }
+    }
     return *this;
   }
 
-  ~expected() { clear(); }
+  ~expected() { destroy(); }
 
-  bool has_value() const noexcept { return holds_ == holds::value; }
+  bool has_value() const noexcept { return has_value_; }
   explicit operator bool() const noexcept { return has_value(); }
 
   T& value() & {
@@ -150,30 +156,28 @@ public:
   const T* operator->() const { return &value(); }
 
   const hanse::error& error() const {
-    assert(holds_ == holds::error);
+    assert(!has_value());
     return error_;
   }
 
   /// The code of the error, or `errc::none` when there is a value.
-  errc code() const noexcept {
-    if (holds_ == holds::error) return error_.code;
-    return has_value() ? errc::none : errc::internal;
-  }
+  errc code() const noexcept { return has_value() ? errc::none : error_.code; }
 
 private:
-  /// The state is `nothing` only if the value's constructor has thrown during an assignment.
-  enum class holds : std::uint8_t { nothing, value, error };
-
-  void take(expected& other) {
-    if (other.holds_ == holds::value) ::new (&value_) T(std::move(other.value_));
-    if (other.holds_ == holds::error) ::new (&error_) hanse::error(std::move(other.error_));
-    holds_ = other.holds_;
+  template <class Other>
+  void construct_from(Other&& other) {
+    has_value_ = other.has_value_;
+    if (has_value_)
+      ::new (&value_) T(std::forward<Other>(other).value_);
+    else
+      ::new (&error_) hanse::error(std::forward<Other>(other).error_);
   }
 
-  void clear() noexcept {
-    if (holds_ == holds::value) value_.~T();
-    if (holds_ == holds::error) error_.~error();
-    holds_ = holds::nothing;
+  void destroy() noexcept {
+    if (has_value_)
+      value_.~T();
+    else
+      error_.~error();
   }
 
   // A std::variant would do, but takes much longer to compile for each T.
@@ -181,7 +185,7 @@ private:
     std::remove_const_t<T> value_;
     hanse::error error_;
   };
-  holds holds_ = holds::nothing;
+  bool has_value_;
 };
 
 /// Success, for `expected<unit>`.
