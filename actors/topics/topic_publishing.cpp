@@ -115,8 +115,9 @@ bool topic_shell::publishing::publish_in_log(const publisher_key& key, const ide
   const auto log = shell_.logs_->touch_reviewed(topic);
   if (log && !*log) return false;
   const auto& secrets = shell_.settings_[domain].secrets;
-  internal::log_publication logged{p.body, {p.content}, p.source, p.position, p.done};
-  if (!secrets.empty()) logged.large.secret = secrets.front();
+  internal::large_body large{p.content};
+  if (!secrets.empty()) large.secret = secrets.front();
+  internal::log_publication logged{p.body, std::move(large), p.source, p.position, p.done};
   if (log && needs_capability(p.body)) {
     if (secrets.empty()) {
       await_secret(key, domain, std::move(p));

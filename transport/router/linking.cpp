@@ -47,8 +47,9 @@ void keep_link(router_parts& r, const identity& peer, const std::string& address
     find_addresses(r, peer, fx);
     const bool is_configured =
         r.known.origin_of(peer) == address_origin::configured && !r.known.addresses_of(peer).empty();
+    const weighted_address given{address, 1};
     if (!address.empty() && !is_configured &&
-        r.connections.set_addresses(peer, {{address, 1}}, address_origin::configured, r.now(), fx))
+        r.connections.set_addresses(peer, {given}, address_origin::configured, r.now(), fx))
       r.known.note_given_address(peer);
     r.connections.set_permanent(peer, true, r.now(), fx);
   });
