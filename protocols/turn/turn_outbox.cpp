@@ -184,15 +184,16 @@ expected<unit> turn_outbox::check_quota(const std::vector<const post*>& messages
     else if (i + 1 < messages.size())
       take(taken.emplace_back(cost));
   }
-  auto holder = refused ? outbox_shares_.largest_user() : identity{};
-  if (refused &&
-      !limits_.unsent_messages.has_room_in_book(holder_of(refused->destination, !is_any_answer(*refused)), 1)) {
+  const bool lacks_place = refused && !limits_.unsent_messages.has_room_in_book(
+                                          holder_of(refused->destination, !is_any_answer(*refused)), 1);
+  for (const auto& cost : taken) give_back(cost); // first, because the error must not blame the turn's own receivers
+  if (!refused) return ok();
+  auto holder = outbox_shares_.largest_user();
+  if (lacks_place) {
     const auto of_node = limits_.unsent_messages.holders();
     const auto most = std::ranges::max_element(of_node, {}, [](const auto& held) { return held.second; });
     if (most != of_node.end()) holder = most->first;
   }
-  for (const auto& cost : taken) give_back(cost);
-  if (!refused) return ok();
   return error{errc::table_full, "too many reliable messages wait for " +
                                      to_short_string(holder ? holder : refused->destination) +
                                      "; try again when it is back, or see `hanse node holders`"};

@@ -284,6 +284,21 @@ TEST_CASE("turns: two full outboxes drain each other, although each message is c
   CHECK(confirmations == count);
 }
 
+TEST_CASE("turns: a full outbox names the receiver that is away, and not the one to which the turn sends more") {
+  rig sender{1}, away{2}, healthy{3};
+  const auto turn_with = [&](const identity& to, int messages) {
+    sender.machine->push({inbound{note_to(to, sender.id, files, {}).message}});
+    REQUIRE(sender.machine->begin_next());
+    for (int i = 0; i < messages; ++i) sender.send(to, 900'000);
+  };
+  turn_with(away.id, 30);
+  REQUIRE(sender.end_turn());
+  turn_with(healthy.id, 70);
+  const auto refused = sender.machine->commit();
+  REQUIRE(refused.code() == errc::table_full);
+  CHECK(refused.error().detail.contains(to_short_string(away.id)));
+}
+
 TEST_CASE("turns: a timer whose message does not fit into the outbox fires again, and others go on meanwhile") {
   rig a{1}, away{2};
   a.fill(away.id);
