@@ -142,7 +142,7 @@ class Sites(Case):
         Path("dave/cut").write_bytes(Path("alice/whole").read_bytes()[:-600])
         self.assertIn("cut short", self.at("dave", "hanse domain import cut", status=1))
         self.assertIn("dry", self.at("dave", "hanse domain get lab weather"))
-        self.assertEqual(self.notes_at("dave"), ["we have arrived"])
+        self.until(lambda: self.notes_at("dave") == ["we have arrived"])  # a new log first asks the others, which are away
 
 
 main()
