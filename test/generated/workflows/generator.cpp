@@ -261,6 +261,7 @@ public:
 
   void check_promises() {
     settle();
+    if (!ghosts_.empty()) w.run_for(recovery_ms); // a question keeps its room until the router has found no route
     if (doubts_ghosts_) drop_ghosts();
     auto p = any_plan();
     p.luggage_bytes = 20'000;
