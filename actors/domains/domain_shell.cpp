@@ -76,8 +76,9 @@ caf::result<void> domain_shell::act(Act&& act) {
 template <class Attempt, class Then>
 void domain_shell::try_until(time_ms deadline, Attempt attempt, Then then) {
   auto done = attempt();
+  if (done.code() == errc::in_doubt && now() >= deadline)
+    done = error{errc::timed_out, "nothing has happened: " + done.error().detail};
   if (done.code() != errc::in_doubt) return then(std::move(done));
-  if (now() >= deadline) return then(error{errc::timed_out, "nothing has happened: " + done.error().detail});
   self_->run_delayed(unready_pause, [this, deadline, attempt, then] { try_until(deadline, attempt, then); });
 }
 
@@ -87,7 +88,7 @@ caf::result<Result> domain_shell::when_ready(Attempt attempt) {
   using outcome = decltype(attempt());
   if (outcome done = attempt(); done.code() != errc::in_doubt) return answer_of(std::move(done));
   auto promise = self_->make_response_promise<Result>();
-  try_until(now() + unready_patience_ms, std::move(attempt), [promise](outcome done) mutable {
+  try_until(now() + unready_patience_ms, std::move(attempt), [promise](outcome&& done) mutable {
     if (!done)
       promise.deliver(to_caf(done.error()));
     else if constexpr (std::is_void_v<Result>)

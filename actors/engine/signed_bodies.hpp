@@ -38,7 +38,8 @@ expected<bytes> value_of_body(expected<bytes> body);
 
 template <class T>
 expected<unit> assign(T& x, expected<T> read) {
-  HANSE_TRY(x, std::move(read));
+  if (!read) return read.error();
+  x = *std::move(read);
   return ok();
 }
 
