@@ -120,6 +120,7 @@ expected<unit> cluster::prepare(step_scope& scope) {
   if (platform_.shares_memory && !has_step(plan_.steps, "move_engine")) HANSE_CHECK(share_peers(scope));
   node_configs configs;
   for (auto& n : nodes_) { // only the start of a program reads a configuration again
+    platform_.note_set_up();
     HANSE_TRY(configs[n.name], fill(n.programs.empty() ? std::exchange(n.config, {}) : n.config, scope));
     if (auto& config = configs[n.name]; config.contains("engines"))
       for (auto& engine : config["engines"]) name_folder_of_sender(engine, options_.directory);
@@ -131,6 +132,7 @@ expected<unit> cluster::prepare(step_scope& scope) {
 expected<unit> cluster::share_peers(step_scope& scope) {
   std::map<std::string, std::vector<std::pair<std::string, std::string>>> users; // by the variable
   for (auto& n : nodes_) {
+    platform_.note_set_up();
     if (!n.config.contains("engines")) continue;
     for (auto& engine : n.config["engines"]) {
       const auto given = engine.value("peers", json{});
@@ -144,6 +146,7 @@ expected<unit> cluster::share_peers(step_scope& scope) {
     HANSE_TRY(const auto filled, fill(variable, scope));
     std::map<std::string, identity> peers;
     for (const auto& [name, text] : filled.items()) {
+      platform_.note_set_up();
       HANSE_TRY(peers[name], identity::parse(text.get<std::string>()));
     }
     platform_.share_peers(engines, std::move(peers));

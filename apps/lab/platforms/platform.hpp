@@ -58,6 +58,9 @@ public:
   /// Returns the identity of a node or of a bare node's engine if the platform has its key, and not a file.
   virtual std::optional<identity> identity_of(const std::string& /*place*/) { return std::nullopt; }
 
+  /// Says that the set-up has done its work for one more node, so that a large one is not taken for a hang.
+  virtual void note_set_up() {}
+
   /// Gives engines these `peers` from their next start on. `engines` has the names of their nodes and their own. They
   /// share one list, whereas a list in each configuration would grow with the square of the nodes.
   /// Precondition: `shares_memory`.

@@ -317,6 +317,8 @@ public:
 
   void complete_picture(run_history& history) override { picture_->complete(history, run_.state(), names_); }
 
+  void note_set_up() override { note_progress(); }
+
   void share_peers(const std::vector<std::pair<std::string, std::string>>& engines,
                    std::map<std::string, identity> peers) override {
     const auto shared = std::make_shared<const internal::peer_list>(std::move(peers));
