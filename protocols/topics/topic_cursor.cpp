@@ -2,16 +2,7 @@
 
 #include <charconv>
 
-// `hanse sub --cursor` stores a cursor as one line of text, in which all numbers are decimal:
-//
-// - `TOPIC;SINCE;PUBLISHER:FIRST:EPOCH.SEQ,EPOCH.SEQ;PUBLISHER:…`
-//
-//   part              meaning
-//   TOPIC, PUBLISHER  The identities of the topic and of one publisher.
-//   EPOCH.SEQ         The subscriber has read this publisher's chain `EPOCH` up to the event number `SEQ`.
-//   FIRST             All chains of this publisher with a smaller epoch count as read.
-//   SINCE             A time in milliseconds since 1970. In a chain that the cursor does not list, reading begins with
-//                       the first event that was published at or after this time.
+// docs/reference/control.md describes the text of a cursor, because clients advance it.
 
 namespace hanse {
 

@@ -11,8 +11,8 @@ inline constexpr std::uint64_t content_size_max = 1ULL << 40;
 struct content_put_request {
   static constexpr request_info info{
       "content_put", audience::programs,
-      "Stores what the node reads from a descriptor. [Too few replicas](content.md#too-few-replicas) are the error "
-      "`threshold_not_met`."};
+      "Reads content from a file descriptor, and stores it. If the content gets [too few "
+      "replicas](content.md#too-few-replicas), the request fails with `threshold_not_met`."};
   std::string domain = {};
   bool is_private = false, is_shared = false;
   std::uint64_t lease_ms = 0;
@@ -70,10 +70,10 @@ struct content_put_request {
 };
 
 struct content_get_request {
-  static constexpr request_info info{"content_get", audience::programs,
-                                     "Fetches content, and writes it to a descriptor. Asking for a folder as a file, "
-                                     "or for a file as a folder, is the "
-                                     "error `bad_type`, and writes nothing."};
+  static constexpr request_info info{
+      "content_get", audience::programs,
+      "Fetches content, and writes it to a file descriptor. If you ask for a file but the content is a folder, or the "
+      "reverse, the request writes nothing and fails with `bad_type`."};
   std::string content = {}, domain = {};
   std::uint64_t size_max = content_size_max;
   bool is_kept = false;
@@ -83,10 +83,10 @@ struct content_get_request {
   void fields(field_list& f) {
     f("content", content, "the capability").required();
     f("domain", domain, "needed only if the node is in several");
-    f("size_max", size_max, "larger content is the error `too_long`").range(0, content_size_max);
+    f("size_max", size_max, "if the content is larger, the request fails with `too_long`").range(0, content_size_max);
     f("keep", is_kept, "[takes over](content.md#taking-over-content) a file or a folder; this needs no descriptor");
-    f("from", from, "with `keep`, the member that is told of this copy");
-    f("raw", is_raw, "writes the bytes even if they begin like the listing of a folder");
+    f("from", from, "with `keep`, the node tells this member that it now has a copy");
+    f("raw", is_raw, "writes the content as a file, even if it looks like a folder's listing");
     f("folder", is_folder, "writes [the stream of a folder](control.md#folders)");
   }
 
@@ -125,7 +125,7 @@ struct content_get_request {
       f("bytes", bytes);
       f("blocks_local", blocks_local);
       f("blocks_fetched", blocks_fetched);
-      f("directory", is_directory, "true if the content is a folder, or begins like the listing of one");
+      f("directory", is_directory, "true if the content is a folder, or a file that looks like a folder's listing");
       f("sources", sources);
     }
   };

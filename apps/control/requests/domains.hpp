@@ -183,8 +183,9 @@ struct domain_create_request {
 };
 
 struct domain_invite_request {
-  static constexpr request_info info{"domain_invite", audience::scripts,
-                                     "Returns what another node needs to join. Only a member invites."};
+  static constexpr request_info info{
+      "domain_invite", audience::scripts,
+      "Returns an invitation with which another node can join the domain. This node must be a member."};
   std::string domain = {};
 
   void fields(field_list& f) { f("domain", domain).required(); }
@@ -197,7 +198,7 @@ struct domain_invite_request {
     void fields(field_list& f) {
       f("domain", domain);
       f("invitation", invitation, "null if the node lacks the key").or_null();
-      f("ticket", ticket, "as from `domain_create`");
+      f("ticket", ticket, "the same ticket that `domain_create` returns");
     }
   };
 };

@@ -138,8 +138,8 @@ struct listed_holding {
 };
 
 struct holders_request {
-  static constexpr request_info info{"holders", audience::scripts,
-                                     "Lists who holds how much of the node's capacity, like `hanse node holders`."};
+  static constexpr request_info info{
+      "holders", audience::scripts, "Shows how much of the node's capacity each peer uses, like `hanse node holders`."};
   std::optional<std::string> drop = {};
 
   void fields(field_list& f) {
@@ -155,7 +155,7 @@ struct holders_request {
 
     void fields(field_list& f) {
       f("holdings", holdings);
-      f("left_out", left_out, "a count of smaller holdings");
+      f("left_out", left_out, "how many small holdings are missing from the list");
       f("reached", reached, "how often each limit was reached");
       f("dropped", dropped);
     }

@@ -18,9 +18,9 @@ struct given_body {
 };
 
 struct send_request {
-  static constexpr request_info info{
-      "send", audience::scripts,
-      "Sends a message. Waits for its acknowledgement if it is reliable, and for the reply with `expect_reply`."};
+  static constexpr request_info info{"send", audience::scripts,
+                                     "Sends a message. With `reliable`, the node waits for the acknowledgement. With "
+                                     "`expect_reply`, it waits for the reply."};
   std::string destination = {};
   protocol_id protocol = {};
   given_body arguments = {};
@@ -38,7 +38,7 @@ struct send_request {
     f("from", from, "an engine of this node that is the sender; by default, the node itself");
     f("reliable", reliable);
     f("hedged", hedged,
-      "[asks a second member](../guide/routing.md#hedging-calls-that-are-safe-to-repeat) if one is late");
+      "[asks a second member](../guide/routing.md#hedging-calls-that-are-safe-to-repeat) if the first one is late");
     f("expect_reply", expect_reply);
     f("exact_reply", exact_reply, "adds the reply in MessagePack to the result");
     f("report_failure", report_failure, "sends a progress line before an error");
@@ -55,7 +55,7 @@ struct send_request {
     trace_id trace = {};
 
     void fields(field_list& f) {
-      f("outcome", outcome, "`failed` if the error that follows is that of the handler, and otherwise empty");
+      f("outcome", outcome, "`failed` if the handler has returned the error, and otherwise empty");
       f("trace", trace);
     }
   };

@@ -29,7 +29,7 @@ struct routing_preferences {
     f("rtt_max_ms", rtt_max_ms, "0 for no limit").range(0, 3'600'000);
     f("ordered", ordered);
     f("unordered", unordered);
-    f("unreliable", unreliable, "with `unordered`, prefers datagrams");
+    f("unreliable", unreliable, "if `unordered` is set too, the node prefers to send a datagram");
     f("any_security", any_security, "also allows transports without forward secrecy");
   }
 };

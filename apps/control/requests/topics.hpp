@@ -117,7 +117,7 @@ struct topic_done {
 
   void fields(field_list& f) {
     f("topic", topic);
-    f("done", done, "the end of the request's name");
+    f("done", done, "the request's name without its first word");
   }
 };
 
@@ -192,7 +192,7 @@ struct topic_remove_request {
 
 struct topic_keep_request {
   static constexpr request_info info{"topic_keep", audience::scripts,
-                                     "Makes this node a log replica of a topic, or ends that."};
+                                     "Makes this node start or stop being a log replica of a topic."};
   std::string topic = {};
   bool wanted = false, force = false;
   std::optional<retention_limit> age_ms = {}, size_bytes = {};
@@ -200,9 +200,11 @@ struct topic_keep_request {
   void fields(field_list& f) {
     f("topic", topic).required();
     f("wanted", wanted, "true makes this node store the topic's events");
-    f("age_ms", age_ms, "limits the age of the stored events, or is `\"unlimited\"`; without it, the limit stays")
+    f("age_ms", age_ms, "how long to store events, or `\"unlimited\"`; if left out, the present limit stays")
         .range(1, topic_retention::unlimited);
-    f("bytes", size_bytes, "limits their total size in the same way").range(1, topic_retention::unlimited);
+    f("bytes", size_bytes,
+      "how many bytes of events to store, or `\"unlimited\"`; if left out, the present limit stays")
+        .range(1, topic_retention::unlimited);
     f("force", force, "needed to end the last replica, because that [erases the events](topics.md#erasing)");
   }
 
@@ -216,7 +218,7 @@ struct topic_published : topic_done {
 
   void fields(field_list& f) {
     topic_done::fields(f);
-    f("published", published, "counts the events of a batch");
+    f("published", published, "how many events of the batch were published");
   }
 };
 
@@ -224,7 +226,7 @@ struct topic_published : topic_done {
 struct batch_progress {
   std::uint64_t published = 0;
 
-  void fields(field_list& f) { f("published", published, "counts the events before the refused one"); }
+  void fields(field_list& f) { f("published", published, "if an event is refused, how many were published before it"); }
 };
 
 struct topic_publish_request {
@@ -253,9 +255,9 @@ struct topic_publish_request {
 
 /// It gives a program no new right, because any engine of the program can publish in the same way by a call.
 struct topic_publish_batch_request {
-  static constexpr request_info info{
-      "topic_publish_batch", audience::programs,
-      "Publishes a [batch](control.md#batches), as calls of a program's engine to the topic would."};
+  static constexpr request_info info{"topic_publish_batch", audience::programs,
+                                     "Publishes a [batch](control.md#batches) of events. The effect is the same as if "
+                                     "the program's engine had sent each event to the topic."};
   std::string topic = {};
   std::vector<bytes> batch = {};
 
@@ -310,7 +312,7 @@ struct topic_subscribe_request {
 struct topic_joined_request {
   static constexpr request_info info{
       "topic_joined", audience::programs,
-      "Waits until the node's subscribers get all that is published in a topic from now on."};
+      "Waits until this node has joined a topic. From then on, the node's subscribers get every new event."};
   std::string topic = {};
   std::uint32_t wait_ms = 0;
 

@@ -13,7 +13,7 @@ struct domain_done {
 
   void fields(field_list& f) {
     f("domain", domain);
-    f("done", done, "the end of the request's name");
+    f("done", done, "the request's name without its first word");
   }
 };
 
@@ -76,8 +76,8 @@ struct domain_erase_request {
 struct domain_update_request {
   static constexpr request_info info{
       "domain_update", audience::scripts,
-      "Sets and erases many values, in their order and in few commits. The node answers when all are on its disk. It "
-      "is no transaction: after an error, some of the other changes may be written."};
+      "Sets and erases many values, in the given order. The node answers when all changes are on its disk. The request "
+      "is not a transaction, so if it fails, some of the changes may still have been written."};
   std::string domain = {};
   std::vector<keyed_value> changes = {};
 

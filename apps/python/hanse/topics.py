@@ -55,7 +55,7 @@ class Gap:
 
 
 class Cursor:
-    """Says which events of a topic a subscriber has had. docs/reference/topics.md describes its text."""
+    """Says which events of a topic a subscriber has had. docs/reference/control.md describes its text."""
 
     def __init__(self, text: str):
         self._topic, self._since_ms, *parts = text.split(";")
