@@ -45,9 +45,13 @@ class Tab:
     def wait_for(self, expression: str) -> Any:
         deadline = time.monotonic() + TIMEOUT_S
         while not (value := self.call("Runtime.evaluate", expression=expression).get("result", {}).get("value")):
-            assert time.monotonic() < deadline, f"never true: {expression}\n{self.reported('Runtime.exceptionThrown')}"
+            assert time.monotonic() < deadline, f"never true: {expression}\n{self.state()}"
             time.sleep(0.1)
         return value
+
+    def state(self) -> str:
+        page = self.value_of("[location.href, document.readyState, document.activeElement?.outerHTML.slice(0, 200)]")
+        return f"page: {page}\nfailed loads: {self.reported('Network.loadingFailed')}\nerrors: {self.reported('Runtime.exceptionThrown')}"
 
     def value_of(self, expression: str) -> Any:
         answer = self.call("Runtime.evaluate", expression=expression, returnByValue=True, awaitPromise=True)
@@ -63,11 +67,12 @@ class Tab:
 
     def click(self, element: str) -> None:
         """Clicks with the mouse at the centre of the element that the expression names, whatever lies on top there."""
-        x, y = self.value_of(f"""{{
-            const element = {element};
-            element.scrollIntoView({{block: 'center'}});
-            const box = element.getBoundingClientRect();
-            [box.x + box.width / 2, box.y + box.height / 2]; }}""")
+        # A reader clicks on what is drawn, so two frames pass after the scrolling.
+        x, y = self.value_of(f"""(async () => {{
+            ({element}).scrollIntoView({{block: 'center'}});
+            for (const _ of [1, 2]) await new Promise(requestAnimationFrame);
+            const box = ({element}).getBoundingClientRect();
+            return [box.x + box.width / 2, box.y + box.height / 2]; }})()""")
         for event in "mousePressed", "mouseReleased":
             self.call("Input.dispatchMouseEvent", type=event, x=x, y=y, button="left", clickCount=1)
 
