@@ -30,6 +30,9 @@ set_tests_properties(generated_workflows_full_hall PROPERTIES LABELS sim)
 # A question to an engine that does not exist outlasts its conversation, because the router has had no place for it.
 add_test(NAME generated_workflows_late_ghost COMMAND generated_workflows 1 1799436131920)
 set_tests_properties(generated_workflows_late_ghost PROPERTIES LABELS sim)
+# The notes from the time of a partition still fill the desk's outbox when all conversations have ended.
+add_test(NAME generated_workflows_late_notes COMMAND generated_workflows 1 1799462115539)
+set_tests_properties(generated_workflows_late_notes PROPERTIES LABELS sim)
 # Calls to engines that do not exist fill the desk's outbox, so nobody holds the seat that impatient callers ask for.
 add_test(NAME generated_workflows_free_seat COMMAND generated_workflows 1 1799026001793)
 set_tests_properties(generated_workflows_free_seat PROPERTIES LABELS sim)

@@ -261,7 +261,8 @@ public:
 
   void check_promises() {
     settle();
-    if (!ghosts_.empty()) w.run_for(recovery_ms); // a question keeps its room until the router has found no route
+    // Notes and questions to ghosts outlast their conversations, and can fill a tiny outbox until their next try.
+    if (is_tiny) w.run_for(recovery_ms);
     if (doubts_ghosts_) drop_ghosts();
     auto p = any_plan();
     p.luggage_bytes = 20'000;
