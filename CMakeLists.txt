@@ -1,6 +1,6 @@
 # Hanse: one static library per layer, the program, tests and benchmarks. Start at README.md.
 cmake_minimum_required(VERSION 4.4)
-project(hanse VERSION 0.10.0 LANGUAGES CXX)
+project(hanse VERSION 0.11.0 LANGUAGES CXX)
 
 # Part of another project (add_subdirectory, FetchContent) are the libraries only, unless it asks for more.
 option(HANSE_BUILD_PROGRAM "Build the program hanse and the examples" ${PROJECT_IS_TOP_LEVEL})

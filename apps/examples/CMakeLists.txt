@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 4.4)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR) # a copy of this folder is built against an installed Hanse
   project(hanse_examples LANGUAGES CXX)
   set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # the examples have none, and scanning takes time
-  find_package(hanse 0.10 REQUIRED)
+  find_package(hanse 0.11 REQUIRED)
   find_package(CLI11 QUIET)
   set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
   add_library(hanse_build_options INTERFACE)
