@@ -50,6 +50,9 @@ def search(tab: Tab, base: str, width: int, query: str, page: str) -> None:
         page = first[0].removeprefix(f"{base}/")
     assert f"{base}/{page}" in first, f"'{query}' finds {first}, but not {page}"
     tab.wait_for("document.getAnimations().length == 0")
+    # The theme fixes the page's position by a timer, and a quick reader clicks before that.
+    page_width = tab.value_of("document.body.style.position = 'static', document.documentElement.scrollWidth")
+    assert page_width <= width, f"the open search widens the page to {page_width} pixels"
     tab.photograph(f"search-{width}")
     tab.click(f"{RESULTS}[{first.index(f'{base}/{page}')}]")
     tab.wait_for(f"location.href.startsWith({json.dumps(f'{base}/{page}')}) && document.readyState == 'complete'")
