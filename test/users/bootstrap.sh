@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # scripts/bootstrap takes CAF from Debian's own site or from its makers, refuses any other source than the pinned one, and accepts a
 # source folder or an installed CAF instead. It names what a CAF lacks, and how to get missing libraries with and without root.
+# It refuses a compiler or a CMake that is too old before it installs anything.
 # The sites are local folders and a server on loopback, and a tiny project stands in for CAF. Usage: bootstrap.sh SOURCE_DIR
 set -euo pipefail
 real_apt=$(command -v apt-get) || { echo "skipped: there is no apt"; exit 77; }
@@ -12,9 +13,10 @@ server_pid=$!
 trap 'kill $server_pid; rm -rf "$work"' EXIT
 read -r -u "$server" _ _ _ _ _ port _ # "Serving HTTP on 127.0.0.1 port …"
 export no_proxy=127.0.0.1
-cp "$1/scripts/bootstrap" "$work/hanse/scripts"
+cp "$1"/scripts/{bootstrap,caf.bash,demo,install,test} "$work/hanse/scripts"
 sed -i "s|^caf_url=.*|caf_url=http://127.0.0.1:$port/caf.tar.gz|" "$work/hanse/scripts/bootstrap"
 cp -r "$1/cmake" "$work/hanse"
+install -D "$1/test/quick.txt" "$work/hanse/test/quick.txt"
 cd "$work"
 unset CMAKE_PREFIX_PATH HANSE_CAF_SOURCE CAF_ROOT CAF_DIR
 
@@ -55,6 +57,7 @@ printf '%s "%s";\n' Dir::Etc "$work/apt" Dir::Etc::Parts none Dir::Etc::SourcePa
   Dir::Cache "$work/apt/cache" APT::Sandbox::User "$(id -un)" >"$APT_CONFIG"
 cat >apt/bin/apt-get <<END
 #!/bin/sh
+touch $work/ran_apt
 case " \$* " in
   *" indextargets "*) exec $real_apt "\$@" ;;
   *" install "*) exit 100 ;;
@@ -66,6 +69,23 @@ printf '#!/bin/sh\ncase "$*" in *absent) exit 1 ;; esac\necho install ok install
 printf '#!/bin/sh\n[ "$1" != -n ] || shift\nexec "$@"\n' >apt/bin/sudo
 chmod +x apt/bin/*
 PATH=$work/apt/bin:$PATH
+
+refuses_tools() { # refuses_tools TEXT…
+  local script text
+  for script in demo install test; do
+    if hanse/scripts/$script >said 2>&1; then fail "$script went on instead of saying: $1"; fi
+    for text in "$@" "conda env create"; do grep -qF "$text" said || fail "$script does not say: $text"; done
+    { [ ! -e ran_apt ] && [ ! -e hanse/.deps ]; } || fail "$script began to install"
+  done
+}
+mkdir old
+printf '#!/bin/sh\necho cmake version 3.25.1\n' >old/cmake
+printf '#!/bin/sh\nprintf "#define %%s %%s\\n" %s\n' "__GNUC__ 12 _GLIBCXX_RELEASE 12" >old/gcc-12
+printf '#!/bin/sh\nprintf "#define %%s %%s\\n" %s\n' "__GNUC__ 4 __clang_major__ 14 _GLIBCXX_RELEASE 12" >old/clang-14
+chmod +x old/*
+PATH=$work/old:$PATH CXX=gcc-12 refuses_tools "CMake 3.25.1, which is too old. Hanse needs 4.4" "GCC 12, which is too old. Hanse needs 16"
+CXX=$work/old/clang-14 refuses_tools "Clang 14, which is too old" "library of GCC 12, which is too old"
+CXX=$work/old/none refuses_tools "none is missing or cannot compile C++"
 
 make_site a-third-party Vendor Vendor
 make_site b-security Debian Debian-Security
