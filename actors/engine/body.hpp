@@ -6,6 +6,7 @@
 #pragma once
 
 #include "hanse/actors/base/type_ids.hpp"
+#include "hanse/actors/caf_private/optional_fields.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
 #include <caf/byte_buffer.hpp>

@@ -142,4 +142,40 @@ TEST_CASE("the program's locale changes no number in a body") {
   CHECK(read.value() == std::tuple{1234.5L, 1234.5});
 }
 
+namespace {
+
+/// A field that is optional and also has a fallback, once as a member and once behind a getter and a setter.
+template <bool HasRow>
+struct seat {
+  std::optional<std::int32_t> row, place;
+
+  friend bool inspect(auto& f, seat& x) {
+    const auto fallback = HasRow ? std::optional<std::int32_t>{5} : std::nullopt;
+    const auto get = [&x] { return x.place; };
+    const auto set = [&x](std::optional<std::int32_t> place) { x.place = place; };
+    return f.object(x).fields(f.field("row", x.row).fallback(fallback), f.field("place", get, set).fallback(fallback));
+  }
+  friend bool operator==(const seat&, const seat&) = default;
+};
+
+template <class T>
+bool arrives_unchanged(const T& x) {
+  return std::get<0>(decode_body<T>(encode_body(x).value()).value()) == x;
+}
+
+} // namespace
+
+TEST_CASE("an optional field with a fallback arrives unchanged, or is refused at the sender") {
+  CHECK(arrives_unchanged(seat<false>{7, 8}));
+  CHECK(arrives_unchanged(seat<false>{}));
+  CHECK(arrives_unchanged(seat<true>{7, 8}));
+  CHECK(arrives_unchanged(seat<true>{5, 5}));
+  CHECK(encode_body(seat<true>{7, 8}).value() == encode_body(std::pair{7, 8}).value());
+  for (const auto& empty : {seat<true>{{}, 8}, seat<true>{7, {}}}) {
+    const auto refused = encode_body(empty);
+    REQUIRE(refused.code() == errc::schema_mismatch);
+    CHECK(refused.error().detail.contains("is empty, and would arrive as its fallback"));
+  }
+}
+
 } // namespace body_test
