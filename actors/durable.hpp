@@ -195,12 +195,9 @@ expected<hosted<Interface>> spawn_durable(const std::shared_ptr<node_core>& core
   static_assert((std::is_copy_constructible_v<Args> && ...),
                 "a durable engine is constructed again after a failed turn, so its arguments must be copyable");
   const auto make = [args...](caf::actor_system& system, const durable_context& context) {
-    using impl = caf::stateful_actor<State, turn_actor<typename Interface::impl>>;
-    return caf::actor_cast<caf::strong_actor_ptr>(system.spawn<impl>(context, Args(args)...));
+    return spawn_with_state<state_actor<State, turn_actor<typename Interface::impl>>>(system, context, Args(args)...);
   };
-  auto made = host_durable(core, how, restarts, std::move(options), interface_of<Interface>(), make);
-  if (!made) return made.error();
-  return hosted<Interface>{caf::actor_cast<Interface>(made->handle), made->id};
+  return as_typed<Interface>(host_durable(core, how, restarts, std::move(options), interface_of<Interface>(), make));
 }
 
 } // namespace internal

@@ -29,6 +29,7 @@
 #include "hanse/actors/store/store_shell.hpp"
 #include "hanse/actors/transport/transport_shell.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/transport/router/release.hpp"
 #include "hanse/transport/router/start_notices.hpp"
@@ -161,6 +162,11 @@ key_pair node_core::make_passing_key(random_source& random) const {
   std::lock_guard guard{mutex_};
   passing_.insert(made.identity());
   return made;
+}
+
+key_pair node_core::derive_key(std::string_view purpose, std::string_view name) const {
+  const auto secret = key->with_seed([purpose](auto seed) { return mac_key::derive(purpose, seed); });
+  return key_pair::from_seed(mac(secret, {as_byte_view(name)}));
 }
 
 bool node_core::is_passing(const identity& id) const {
@@ -505,10 +511,6 @@ expected<std::vector<std::pair<identity, bytes>>> internal::ask_group(const node
   std::vector<std::pair<identity, bytes>> all;
   for (const auto& one : a.all) all.emplace_back(one.from, to_bytes(one.body.view()));
   return all;
-}
-
-void internal::own(const node_core& core, const caf::strong_actor_ptr& engine) {
-  core.own(engine);
 }
 
 void internal::run_in(const caf::strong_actor_ptr& self, std::function<void()> work) {

@@ -14,6 +14,7 @@
 
 #include "hanse/actors/base/service_actors.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
+#include "hanse/actors/caf_private/state_actor.hpp"
 #include "hanse/actors/domain_options.hpp"
 #include "hanse/actors/engine/deadlines.hpp"
 #include "hanse/actors/engine/event_field.hpp"
@@ -77,7 +78,7 @@ struct peer_list {
 
 struct engine_options {
   std::string name = {};                      ///< for people and commands, at most 64 bytes
-  std::optional<key_pair> key = {};           ///< the engine's identity; none: a fresh one
+  std::optional<key_pair> key = {};           ///< none: a fresh one, but a durable engine gets that of its name
   std::vector<protocol_id> protocols = {};    ///< empty: that of HANSE_PROTOCOL
   std::string type = {};                      ///< its type in an engine_registry
   std::uint64_t advert_version = 0;           ///< of an engine that moved here: its last version
@@ -93,6 +94,10 @@ struct engine_options {
   /// A request that could not be answered before its caller's deadline fails with `expired`, and is not handled. The
   /// state of an engine can choose this, too: `static constexpr bool refuses_late_requests = true;`
   bool refuses_late_requests = false;
+  /// Lets a durable engine start although its data ends with this run: on a node without a `data_dir`, or with neither
+  /// a name nor a key. Simulated nodes always allow that.
+  bool may_lose_data = false;
+  std::string parent_name = {};                                 ///< engine_context::spawn_engine sets it
   std::shared_ptr<const internal::peer_list> shared_peers = {}; ///< the simulator sets it in place of `peers`
 };
 
@@ -167,7 +172,6 @@ struct member_info {
 namespace internal {
 class part_owner;
 caf::actor_system& system_of(const node_core& core) noexcept;
-void own(const node_core& core, const caf::strong_actor_ptr& engine);
 key_pair new_key(const node_core& core);
 caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interface& interface, const identity& source,
                                     const identity& destination, const remote_options& options);
@@ -202,16 +206,30 @@ template <class Interface, class State, class... Args>
 expected<hosted<Interface>> spawn_engine(const std::shared_ptr<node_core>& core, hosting how, engine_options options,
                                          Args&&... args);
 template <class Interface, class State, class... Args>
-Interface spawn_state(const std::shared_ptr<node_core>& core, const engine_options& options, Args&&... args);
+expected<hosted<Interface>> supervise_engine(const std::shared_ptr<node_core>& core, std::uint32_t restarts,
+                                             engine_options options, const Args&... args);
+
+/// Spawns an engine's actor. The options have a key.
+using plain_factory = std::function<caf::strong_actor_ptr(const std::shared_ptr<node_core>&, const engine_options&)>;
+
+/// Hosts the actor that `make` spawns, and spawns another after each exception of a handler, at most `restarts` times.
+expected<hosted<caf::strong_actor_ptr>> host_plain(const std::shared_ptr<node_core>& core, hosting how,
+                                                   std::uint32_t restarts, engine_options options,
+                                                   const engine_interface& interface, plain_factory make);
+
+template <class Interface>
+expected<hosted<Interface>> as_typed(const expected<hosted<caf::strong_actor_ptr>>& made) {
+  if (!made) return made.error();
+  return hosted<Interface>{caf::actor_cast<Interface>(made->handle), made->id};
+}
 
 /// Call it before you spawn an engine's actor, and keep the result until the engine is hosted. Events for the actor
 /// wait meanwhile, so that none passes before the engine's rules are known.
 [[nodiscard]] std::shared_ptr<void> begin_hosting(caf::actor_system& system);
 
-/// Adds what `State` says about itself to the options of its engine, and a key if they have none.
+/// Adds what `State` says about itself to the options of its engine.
 template <class State>
-void complete_options(const node_core& core, engine_options& options) {
-  if (!options.key) options.key = new_key(core);
+void complete_options([[maybe_unused]] engine_options& options) {
   if constexpr (requires { State::refuses_late_requests; })
     options.refuses_late_requests |= State::refuses_late_requests;
 }
@@ -451,6 +469,7 @@ public:
 
   /// Spawns `State` as a typed actor and hosts it. Its constructor takes (pointer self, args…), or (pointer self,
   /// engine_context, args…). With a durable_context in that place, the engine is durable (durable.hpp).
+  /// Errors: `engine_error` (the constructor threw), `bad_config`, `already_exists`.
   template <class Interface, class State, class... Args>
   expected<hosted<Interface>> spawn_engine(engine_options options, Args&&... args) {
     return internal::spawn_engine<Interface, State>(core_, internal::hosting::waits, std::move(options),
@@ -461,23 +480,7 @@ public:
   /// identity, and its arguments are copied. After that it is down, and actors that monitor it get the reason.
   template <class Interface, class State, class... Args>
   expected<hosted<Interface>> supervise_engine(std::uint32_t restarts, engine_options options, const Args&... args) {
-    internal::complete_options<State>(*core_, options);
-    if constexpr (internal::is_durable_v<Interface, State, const Args&...>) {
-      return internal::spawn_durable<Interface, State>(core_, internal::hosting::waits, restarts, std::move(options),
-                                                       args...);
-    } else {
-      auto make = [core = std::weak_ptr{core_}, options, restarts, args...]() mutable {
-        const auto alive = core.lock();
-        if (!alive || restarts-- == 0) return caf::strong_actor_ptr{};
-        return caf::actor_cast<caf::strong_actor_ptr>(internal::spawn_state<Interface, State>(alive, options, args...));
-      };
-      const auto unhosted = internal::begin_hosting(internal::system_of(*core_));
-      auto handle = internal::spawn_state<Interface, State>(core_, options, args...);
-      auto id = internal::host_engine(core_, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
-                                      std::move(options), internal::hosting::waits, std::move(make));
-      if (!id) return id.error();
-      return hosted<Interface>{std::move(handle), *id};
-    }
+    return internal::supervise_engine<Interface, State>(core_, restarts, std::move(options), args...);
   }
 
   /// Makes a running typed actor reachable from other nodes. Returns when it is advertised.
@@ -568,32 +571,56 @@ private:
   std::shared_ptr<void> beacon_;
 };
 
+namespace internal {
+/// Spawns the actor of a plain engine. A state that takes CAF's `stateful_pointer` needs CAF's own actor.
 template <class Interface, class State, class... Args>
-Interface internal::spawn_state(const std::shared_ptr<node_core>& core, const engine_options& options, Args&&... args) {
-  using impl = sliced_actor<typename Interface::template stateful_impl<State>>;
-  caf::strong_actor_ptr engine; // because spawn returns another spelling of the handle's type in CAF 1.1
-  if constexpr (takes_v<Interface, State, engine_context, Args&&...>)
-    engine = caf::actor_cast<caf::strong_actor_ptr>(
-        system_of(*core).template spawn<impl>(engine_context{core, options}, std::forward<Args>(args)...));
-  else
-    engine = caf::actor_cast<caf::strong_actor_ptr>(system_of(*core).template spawn<impl>(std::forward<Args>(args)...));
-  own(*core, engine);
-  return caf::actor_cast<Interface>(engine);
+caf::strong_actor_ptr spawn_plain_actor(caf::actor_system& system, Args&&... args) {
+  using base = typename Interface::impl;
+  using cafs = typename Interface::template stateful_impl<State>;
+  constexpr bool needs_cafs =
+      !std::is_constructible_v<State, base*, Args&&...> && std::is_constructible_v<State, cafs*, Args&&...>;
+  using impl = sliced_actor<std::conditional_t<needs_cafs, cafs, state_actor<State, base>>>;
+  return spawn_with_state<impl>(system, std::forward<Args>(args)...);
 }
+
+/// The same, with an engine_context if `State` takes one. Throws what its constructor throws.
+template <class Interface, class State, class... Args>
+caf::strong_actor_ptr spawn_state(const std::shared_ptr<node_core>& core, const engine_options& options,
+                                  Args&&... args) {
+  auto& system = system_of(*core);
+  if constexpr (takes_v<Interface, State, engine_context, Args&&...>)
+    return spawn_plain_actor<Interface, State>(system, engine_context{core, options}, std::forward<Args>(args)...);
+  else
+    return spawn_plain_actor<Interface, State>(system, std::forward<Args>(args)...);
+}
+} // namespace internal
 
 template <class Interface, class State, class... Args>
 expected<hosted<Interface>> internal::spawn_engine(const std::shared_ptr<node_core>& core, hosting how,
                                                    engine_options options, Args&&... args) {
-  complete_options<State>(*core, options);
+  complete_options<State>(options);
   if constexpr (is_durable_v<Interface, State, Args&&...>) {
     return spawn_durable<Interface, State>(core, how, UINT32_MAX, std::move(options), std::forward<Args>(args)...);
   } else {
-    const auto unhosted = begin_hosting(system_of(*core));
-    auto handle = spawn_state<Interface, State>(core, options, std::forward<Args>(args)...);
-    auto id = host_engine(core, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
-                          std::move(options), how);
-    if (!id) return id.error();
-    return hosted<Interface>{std::move(handle), *id};
+    const auto make_once = [&](const std::shared_ptr<node_core>& at, const engine_options& complete) {
+      return spawn_state<Interface, State>(at, complete, std::forward<Args>(args)...);
+    };
+    return as_typed<Interface>(host_plain(core, how, 0, std::move(options), interface_of<Interface>(), make_once));
+  }
+}
+
+template <class Interface, class State, class... Args>
+expected<hosted<Interface>> internal::supervise_engine(const std::shared_ptr<node_core>& core, std::uint32_t restarts,
+                                                       engine_options options, const Args&... args) {
+  complete_options<State>(options);
+  if constexpr (is_durable_v<Interface, State, const Args&...>) {
+    return spawn_durable<Interface, State>(core, hosting::waits, restarts, std::move(options), args...);
+  } else {
+    const auto make = [args...](const std::shared_ptr<node_core>& at, const engine_options& complete) {
+      return spawn_state<Interface, State>(at, complete, args...);
+    };
+    return as_typed<Interface>(
+        host_plain(core, hosting::waits, restarts, std::move(options), interface_of<Interface>(), make));
   }
 }
 

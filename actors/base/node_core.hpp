@@ -107,6 +107,9 @@ struct node_core : std::enable_shared_from_this<node_core> {
   void forget_local(const identity& engine, const caf::strong_actor_ptr& handle) const; ///< only if it is this handle
   std::vector<caf::strong_actor_ptr> locals() const;
 
+  /// Derives a key from the node's own. The same purpose and name give the same key in every run.
+  key_pair derive_key(std::string_view purpose, std::string_view name) const;
+
   /// Makes a key for this node or one of its engines that nothing stores. The program's next run has another one.
   key_pair make_passing_key(random_source& random) const;
   bool is_passing(const identity& id) const; ///< whether it has such a key; an engine that has ended has none

@@ -65,7 +65,7 @@ private:
   std::function<bool()> awaits_response_;
 };
 
-/// The base of such an actor. `Mailbox` has the functions `make`, `push`, `push_front` and `run` of a turn_mailbox.
+/// The base of such an actor. `Mailbox` has the functions of a turn_mailbox.
 template <class Base, class Mailbox>
 class actor_with_mailbox : public Base {
 public:
@@ -81,6 +81,9 @@ public:
   caf::resumable::resume_result resume(compat::host_type* host, std::size_t messages_max) override {
     return own_->run(host, messages_max);
   }
+
+  /// The constructor of the actor's state has thrown, so the actor must end without running.
+  void abandon() { own_->abandon(); }
 
 private:
 #ifdef HANSE_HAS_ANON_MAIL

@@ -6,6 +6,8 @@
 
 #include <caf/system_messages.hpp>
 
+#include <format>
+
 namespace hanse::internal {
 namespace {
 
@@ -44,7 +46,53 @@ private:
   const std::shared_ptr<durable_engine> durable_;
 };
 
+/// Reads the names of an engine's children. It leaves as much space for new names, so that reading is rare.
+expected<unit> read_child_names(const turn_rows& rows, durable_engine::actor_notes& notes) {
+  HANSE_TRY(const auto stored, rows.scan(row_key(row_kind::child)));
+  notes.children.clear();
+  for (const auto& [key, value] : stored) {
+    HANSE_TRY(const auto id, identity::decode_unchecked(as_byte_view(key).subspan(1)));
+    HANSE_TRY(auto row, decode_child_row(value));
+    notes.children.emplace(std::move(row.name), id);
+  }
+  notes.children_max = 2 * notes.children.size() + 1;
+  return ok();
+}
+
+/// Returns the key of the child with this name, or none. An erased child has given up its name.
+expected<std::optional<key_pair>> find_child(const turn_machine& machine, durable_engine::actor_notes& notes,
+                                             const std::string& name) {
+  HANSE_TRY(const auto* rows, machine.rows());
+  if (notes.children.size() >= notes.children_max) HANSE_CHECK(read_child_names(*rows, notes));
+  std::optional<key_pair> found;
+  for (auto [i, end] = notes.children.equal_range(name); i != end; ++i) {
+    const auto& id = i->second;
+    HANSE_TRY(const auto row, machine.child(id));
+    if (!row || row->is_erased) continue;
+    if (found || !row->key || rows->turn.contains(child_key(id)))
+      return error{errc::already_exists,
+                   std::format("another durable child, {}, is called \"{}\", too; give each child a name or a key of "
+                               "its own, or erase that one with erase_child",
+                               to_string(id), name)};
+    found = row->key;
+  }
+  return found;
+}
+
 } // namespace
+
+expected<key_pair> key_of_child_called(durable_engine& turn, const node_core& core, const std::string& name) {
+  std::optional<key_pair> key;
+  HANSE_CHECK(with_machine(turn, [&](const turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(key, find_child(machine, turn.notes, name));
+    return ok();
+  }));
+  if (!key) {
+    key = key_pair::generate(core.services->random());
+    turn.notes.children.emplace(name, key->identity()); // `adopt_child` stores the key
+  }
+  return *std::move(key);
+}
 
 void adopt_child(durable_engine& turn, const std::shared_ptr<node_core>& core, const identity& id,
                  std::string_view name, const caf::strong_actor_ptr& actor,

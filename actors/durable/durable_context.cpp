@@ -22,29 +22,6 @@ bytes as_body(bytes value) {
   return value;
 }
 
-/// Spawns the actor in a turn, which the actor continues with its `make_behavior`.
-expected<caf::strong_actor_ptr> spawn_in_turn(const std::shared_ptr<node_core>& core, const engine_options& options,
-                                              const std::shared_ptr<durable_engine>& engine,
-                                              std::span<const handler_types> handlers,
-                                              const internal::durable_factory& make) {
-  if (!engine->begin()) return error{errc::cancelled, "the engine has stopped"};
-  engine->defer(
-      [weak = std::weak_ptr{core}, id = options.key->identity()] { internal::resume_ended_children(weak, id); });
-  error failure;
-  try {
-    const internal::turn_scope scope{engine.get()};
-    auto actor = make(core->system, internal::durable_parts{{core, options}, engine, handlers});
-    core->own(actor);
-    return actor;
-  } catch (const store_error& e) {
-    failure = e.why;
-  } catch (const std::exception& e) {
-    failure = {errc::engine_error, std::string{"the engine's constructor threw: "} + e.what()};
-  }
-  engine->abort(failure, false);
-  return failure;
-}
-
 } // namespace
 
 std::string numbered_key(std::string_view prefix, std::uint64_t number) {
@@ -159,36 +136,6 @@ void durable_context::erase_child(const identity& child) const {
 
 void durable_context::cancel_timer(std::string_view name) const {
   value_or_throw(engine_->cancel_timer(name));
-}
-
-expected<hosted<caf::strong_actor_ptr>> internal::host_durable(const std::shared_ptr<node_core>& core, hosting how,
-                                                               std::uint32_t restarts, engine_options options,
-                                                               const engine_interface& interface,
-                                                               durable_factory make) {
-  HANSE_CHECK(core->check_whole("a durable engine"));
-  const auto hosted_as = [&](const identity& id) {
-    return hosted<caf::strong_actor_ptr>{remote_handle(*core, interface, core->services->self, id, {}), id};
-  };
-  if (auto* parent = durable_engine::current(); parent && options.key) {
-    HANSE_TRY(const auto runs, is_running_child(*parent, *core, options.key->identity()));
-    if (runs) return hosted_as(options.key->identity());
-  }
-  HANSE_TRY(const auto engine, durable_engine::open(core, options));
-  const auto first = spawn_in_turn(core, options, engine, interface.handlers, make);
-  auto again = [weak = std::weak_ptr{core}, options, engine, handlers = interface.handlers, restarts,
-                make = std::move(make)]() mutable -> caf::strong_actor_ptr {
-    const auto alive = weak.lock();
-    const auto state = engine->state();
-    if (!alive || engine->notes.has_quit || state.is_hopeless || state.is_ending) return nullptr;
-    if (!state.has_lacked_room && restarts-- == 0) return nullptr;
-    auto next = spawn_in_turn(alive, options, engine, handlers, make);
-    return next ? *std::move(next) : nullptr;
-  };
-  const auto id = first ? host_engine(core, *first, interface, std::move(options), how, std::move(again), engine)
-                        : expected<identity>{first.error()};
-  if (id) return hosted_as(*id);
-  engine->close();
-  return id.error();
 }
 
 } // namespace hanse

@@ -92,22 +92,15 @@ private:
 } // namespace
 
 expected<std::vector<stored_engine>> stored_engines(node& n) {
-  HANSE_TRY(const auto weak, n.core()->durable->disk());
-  const auto disk = weak.lock();
-  if (!disk) return error{errc::cancelled, "the node has stopped"};
+  HANSE_TRY(const auto disk, n.core()->durable->disk());
+  HANSE_TRY(const auto ids, internal::engines_with_rows(disk));
   std::vector<stored_engine> engines;
-  const bytes end(identity::size_bytes + 1, std::byte{0xff});
-  for (bytes from;;) {
-    HANSE_TRY(const auto first, disk->scan(internal::state_table, from, end, 1));
-    if (first.empty()) return engines;
-    from = first.front().key;
-    from.resize(identity::size_bytes);
-    HANSE_TRY(const auto id, identity::decode_unchecked(from));
+  for (const auto& id : ids) {
     HANSE_TRY(const auto row, engine_rows(disk, id).get(internal::row_key(row_kind::header)));
     HANSE_TRY(const auto header, internal::decode_engine_header(row));
     engines.push_back({id, header.used_bytes, n.core()->durable->is_open(id)});
-    from.push_back(std::byte{0xff});
   }
+  return engines;
 }
 
 expected<std::vector<stored_value>> stored_values(node& n, const identity& engine, std::string_view prefix,

@@ -47,6 +47,10 @@ public:
 
   caf::resumable::resume_result run(compat::host_type* host, std::size_t turns_max) override {
     driver_.run_on(host);
+    if (is_abandoned_) {
+      driver_.finalize({}); // first, because the engine is no longer this actor's to touch
+      return finalize(host);
+    }
     if (!std::exchange(is_launched_, true))
       engine_->on_wake([this, weak = caf::weak_actor_ptr{actor_.ctrl()}] {
         if (const auto alive = weak.lock()) wake(nullptr);
@@ -68,6 +72,12 @@ public:
     const std::lock_guard guard{mutex_};
     is_scheduled_ = is_woken_ || (turns == limit && !is_ending_);
     return is_scheduled_ ? caf::resumable::resume_later : caf::resumable::awaiting_message;
+  }
+
+  void abandon() override {
+    is_abandoned_ = true;
+    engine_->actor = nullptr;
+    engine_->notes = {};
   }
 
   void keep_request() override {
@@ -295,6 +305,7 @@ private:
   caf::message_id request_; ///< that the gateway has opened for this turn
   caf::error reason_;       ///< if the actor has not quit by itself
   bool is_held_ = true;     ///< see message_hold
+  bool is_abandoned_ = false;
   bool is_launched_ = false, is_initialized_ = false, is_ending_ = false, is_taking_from_gateway_ = false;
   bool has_skipped_ = false, is_request_kept_ = false, is_refused_ = false; ///< in this turn
 

@@ -20,6 +20,9 @@ public:
   virtual void push_front(caf::mailbox_element_ptr what) = 0; ///< a message that a handler has stashed
   virtual caf::resumable::resume_result run(compat::host_type* host, std::size_t turns_max) = 0;
 
+  /// Lets the actor end without a turn. Call it in the constructor's turn, which the caller then undoes.
+  virtual void abandon() = 0;
+
   /// The mailbox whose turn this thread runs, or null.
   static turn_mailbox*& current() noexcept;
 

@@ -54,6 +54,20 @@ void engine_catalog::keep_rules(const identity& engine, const access_rules& rule
   assert(rules_.size() == order_.size());
 }
 
+void engine_catalog::note_start(const identity& engine, const error& thrown) {
+  const std::lock_guard guard{mutex_};
+  thrown_.erase(engine);
+  if (thrown == errc::none) return;
+  if (thrown_.size() == failed_starts_max) thrown_.erase(thrown_.begin());
+  thrown_.emplace(engine, thrown);
+}
+
+error engine_catalog::thrown_at_start(const identity& engine) const {
+  const std::lock_guard guard{mutex_};
+  const auto found = thrown_.find(engine);
+  return found == thrown_.end() ? error{} : found->second;
+}
+
 expected<std::shared_ptr<const engine_access>> access_with_earlier_rules(const node_core& core,
                                                                          const engine_options& options,
                                                                          std::span<const handler_types> handlers) {

@@ -99,6 +99,7 @@ caf::strong_actor_ptr engine_context::handle_to(const engine_interface& interfac
 
 void engine_context::pass_rules_on(engine_options& child, const engine_interface& interface) const {
   if (!profile_) return;
+  child.parent_name = profile_->name;
   if (!child.callers) child.callers = profile_->rules.callers;
   for (const auto& rule : profile_->rules.handler_callers)
     if (std::ranges::count(interface.handlers, rule.first, internal::rule_name_of) > 0)

@@ -1,5 +1,7 @@
 #include "hanse/actors/engine/engine_registry.hpp"
 
+#include "hanse/actors/engine/internal/engine_start.hpp"
+
 namespace hanse {
 
 expected<unit> engine_registry::add(std::string type, factory make) {
@@ -21,7 +23,12 @@ expected<identity> engine_registry::spawn(node& n, const std::string& type, engi
   // Only a type with a factory of its own lacks an interface. That factory may read or change the peers.
   if (options.shared_peers && !interfaces_.contains(type))
     options.peers = std::exchange(options.shared_peers, nullptr)->by_name;
-  return i->second(n, std::move(options), parameters);
+  const engine_options named{.name = options.name, .key = options.key};
+  try {
+    return i->second(n, std::move(options), parameters);
+  } catch (...) {
+    return internal::report_failed_start(*n.core(), named, "the engine's factory");
+  }
 }
 
 std::vector<std::string> engine_registry::types() const {

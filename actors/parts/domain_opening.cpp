@@ -125,8 +125,7 @@ void enter_and_open(const operation& op, const signed_domain_advert& advert, con
 }
 
 key_pair owner_key_of(const node_core& core, const std::string& name) {
-  const auto secret = core.key->with_seed([](auto seed) { return mac_key::derive("hanse-domain-owner-v1", seed); });
-  return key_pair::from_seed(mac(secret, {as_byte_view(name)}));
+  return core.derive_key("hanse-domain-owner-v1", name);
 }
 
 /// The key is derived, so invitations stay valid if a node without a `data_dir` creates its domain again.

@@ -538,7 +538,9 @@ expected<std::shared_ptr<durable_engine>> durable_engine::open(const std::shared
     if (internal::with_machine(*earlier, revive)) return earlier;
     if (earlier->state().is_closed && !earlier->state().is_idle) HANSE_CHECK(core->durable->write_and_wait(*core, {}));
     if (!earlier->state().is_closed)
-      return error{errc::already_exists, "the durable engine " + to_short_string(id) + " runs on this node already"};
+      return error{errc::already_exists, "the durable engine " +
+                                             (options.name.empty() ? to_short_string(id) : options.name) +
+                                             " runs on this node already; give each one a name or a key of its own"};
   }
   const auto engine = std::make_shared<turn_shell>(core, options);
   HANSE_CHECK(engine->load(*core, options.store_quota_bytes));

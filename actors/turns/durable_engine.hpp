@@ -142,7 +142,9 @@ public:
     std::map<identity, std::function<void(const topic_notice&)>> gap_handlers; ///< by topic
     /// By key, the type that has skipped fields, and where they are.
     std::map<std::string, std::pair<std::type_index, internal::skipped_fields>, std::less<>> partly_read;
-    bool has_quit = false; ///< it has ended on purpose, whatever its exit reason says
+    bool has_quit = false;                         ///< it has ended on purpose, whatever its exit reason says
+    std::multimap<std::string, identity> children; ///< by name; also some that are gone
+    std::size_t children_max = 0;                  ///< at this size, `children` is read from the rows again
   };
   actor_notes notes;
 

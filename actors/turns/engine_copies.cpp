@@ -12,6 +12,8 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
 
+#include <ranges>
+
 // A generation begins at 100. A take-over raises it by at least one more hundred than a move. `rekey` raises that of
 // the new key as a move does, and that of the old key by generations_per_retirement.
 
@@ -138,6 +140,23 @@ bool internal::count_restore(const node_core& core, const identity& engine) {
   core.durable->write(core, is_restored ? records_of_going_back(engine, *row) : std::vector{copy_record(engine, *row)},
                       [](const error&) {});
   return is_restored;
+}
+
+expected<std::vector<identity>> internal::earlier_identities(const node_core& core, std::string_view name,
+                                                             const identity& engine) {
+  HANSE_TRY(const auto has_own_data, has_header(core, engine));
+  if (has_own_data) return std::vector<identity>{};
+  HANSE_TRY(const auto disk, core.durable->disk());
+  HANSE_TRY(const auto stored, engines_with_rows(disk));
+  std::multimap<std::uint64_t, identity> by_version;
+  for (const auto& other : stored) {
+    if (core.durable->is_open(other)) continue;
+    const auto known = adverts_of(core, other); // the damaged advert of another engine must not stop this one
+    if (!known || known->of_newest_copy.name != name) continue;
+    HANSE_TRY(const auto has_data, has_header(core, other));
+    if (has_data) by_version.emplace(known->of_newest_copy.version, other);
+  }
+  return by_version | std::views::values | std::ranges::to<std::vector>();
 }
 
 void internal::describe_copy(const node_core& core, engine_entry& entry) {

@@ -26,6 +26,20 @@ turn_rows rows_of(std::weak_ptr<record_store> disk, const identity& engine) {
   }};
 }
 
+expected<std::vector<identity>> engines_with_rows(const std::weak_ptr<record_store>& weak) {
+  const auto disk = weak.lock();
+  if (!disk) return error{errc::cancelled, "the node has stopped"};
+  std::vector<identity> engines;
+  const bytes end(identity::size_bytes + 1, std::byte{0xff});
+  for (bytes from;; from.push_back(std::byte{0xff})) {
+    HANSE_TRY(const auto first, disk->scan_keys(state_table, from, end, 1));
+    if (first.empty()) return engines;
+    from = first.front().key;
+    from.resize(identity::size_bytes);
+    HANSE_TRY(engines.emplace_back(), identity::decode_unchecked(from));
+  }
+}
+
 expected<std::vector<stored_value>> scan_values(const turn_rows& rows, std::string_view prefix, std::string_view from,
                                                 std::size_t limit) {
   HANSE_TRY(auto found, rows.scan(row_key(row_kind::value, prefix), row_key(row_kind::value, from), limit));

@@ -134,6 +134,45 @@ class EngineData(Case):
         self.assertEqual(a.state_of("ann"), "stopped")
         self.assertIn("no engine type is called account", (a.folder / "log").read_text())
 
+    def test_a_node_starts_without_the_engines_whose_constructors_throw(self) -> None:
+        timetable = self.folder / "timetable"
+        timetable.touch()
+        needs = {"file": str(timetable)}
+        configured = [{"name": f"configured-{kind}", "type": f"{kind}_reader", "parameters": needs} for kind in ("plain", "durable")]
+        a = self.node("a", plugins=[str(PLUGIN.with_name("family.so"))], engines=configured)
+        for kind in "plain", "durable":
+            a.ask("spawn_engine", name=f"spawned-{kind}", type=f"{kind}_reader", parameters=needs)
+        names = [f"{how}-{kind}" for how in ("configured", "spawned") for kind in ("plain", "durable")]
+        until(lambda: all(a.values_of(name) == {"starts": 1} for name in names if "durable" in name))
+
+        def doctor_names(name: str) -> bool:
+            finding = f"{name} could not start: engine_error: the engine's constructor threw: the timetable is missing"
+            return finding in " ".join(self.shell(a, "node", "doctor").stdout.split())
+
+        timetable.unlink()
+        a.ask("send", destination="spawned-durable", protocol="family/1.0", body=["the node constructs it again"])
+        until(lambda: doctor_names("spawned-durable"))
+        self.restart(a)
+        for name in names:
+            self.assertEqual(a.state_of(name), "stopped")
+            self.assertTrue(doctor_names(name), name)
+        timetable.touch()
+        for name in names:
+            self.ok(a, "engine", "resume", name)
+            self.assertFalse(doctor_names(name), name)
+        until(lambda: all(a.values_of(name) == {"starts": 2} for name in names if "durable" in name))
+
+    def test_an_engine_whose_constructor_throws_fails_a_scenario(self) -> None:
+        engine = {"name": "r", "type": "plain_reader", "parameters": {"file": str(self.folder / "missing")}}
+        scenario = {"defaults": {"config": {"plugins": [str(PLUGIN.with_name("family.so"))]}}, "steps": [{"do": "add"}],
+                    "nodes": [{"name": "a", "engines": [engine]}, {"name": "b"}]}
+        file = self.folder / "scenario.json"
+        file.write_text(json.dumps(scenario))
+        for runner in "sim", "cluster":
+            done = subprocess.run([PROGRAM, runner, "run", file], capture_output=True, text=True)
+            self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+            self.assertIn("the timetable is missing", done.stdout + done.stderr)
+
     def test_a_backup_has_values_and_unsent_messages(self):
         a = self.node("a")
         self.open_account(a)

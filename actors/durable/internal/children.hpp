@@ -15,6 +15,10 @@ void adopt_child(durable_engine& turn, const std::shared_ptr<node_core>& core, c
 /// Errors: `already_exists` (the child is being erased).
 expected<bool> is_running_child(durable_engine& turn, const node_core& core, const identity& child);
 
+/// Returns the key that the engine has stored for its child of this name, or a new key if there is no such child.
+/// Errors: `already_exists` (the name does not stand for one child).
+expected<key_pair> key_of_child_called(durable_engine& turn, const node_core& core, const std::string& name);
+
 /// As durable_context::erase_child.
 expected<unit> erase_child(durable_engine& turn, const std::weak_ptr<node_core>& core, const identity& parent,
                            const identity& child);

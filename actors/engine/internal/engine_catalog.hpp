@@ -1,6 +1,6 @@
-// What a node remembers of the engines that its program has spawned: their names, for engine_context::local, and
-// their access rules. An engine that is spawned again with the same key keeps the rules that its new options do not
-// set, so that no engine is opened by an omission.
+// What a node remembers of the engines that its program has spawned: their names, for engine_context::local, why
+// they could not start, and their access rules. An engine that is spawned again with the same key keeps the rules that
+// its new options do not set, so that no engine is opened by an omission.
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
@@ -11,7 +11,8 @@
 
 namespace hanse::internal {
 
-inline constexpr std::size_t kept_rules_max = 65'536; ///< engines; beyond that, the oldest one's rules are forgotten
+inline constexpr std::size_t kept_rules_max = 65'536;  ///< engines; beyond that, the oldest one's rules are forgotten
+inline constexpr std::size_t failed_starts_max = 4096; ///< engines; beyond that, only the log has all of them
 
 /// Thread-safe.
 class engine_catalog {
@@ -31,6 +32,10 @@ public:
   /// Replaces the engine's rules.
   void keep_rules(const identity& engine, const access_rules& rules);
 
+  /// Notes what the engine's own code has thrown at its last start. No error means that it has thrown nothing.
+  void note_start(const identity& engine, const error& thrown);
+  error thrown_at_start(const identity& engine) const;
+
 private:
   mutable std::mutex mutex_; ///< guards the members below
   std::map<std::string, identity> reserved_;
@@ -38,6 +43,7 @@ private:
   std::size_t swept_at_ = 0;               ///< the size of `hosted_` after the last sweep
   std::map<identity, access_rules> rules_;
   std::list<identity> order_; ///< of `rules_`, the oldest first
+  std::map<identity, error> thrown_;
 };
 
 /// Prepares the rules of an engine that the node's program spawns, with the earlier rules that it keeps.

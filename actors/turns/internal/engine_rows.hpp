@@ -15,6 +15,9 @@ record record_of_row(const identity& engine, std::string_view key, bytes value);
 
 turn_rows rows_of(std::weak_ptr<record_store> disk, const identity& engine);
 
+/// Returns the engines that have rows.
+expected<std::vector<identity>> engines_with_rows(const std::weak_ptr<record_store>& disk);
+
 /// The rows, for code that also writes them.
 class engine_rows : public turn_rows {
 public:

@@ -62,7 +62,7 @@ void engine_host::note_start(const identity& engine, const expected<unit>& start
 
 error engine_host::failed_start_of(const identity& engine) const {
   const auto found = failed_starts_.find(engine);
-  return found == failed_starts_.end() ? error{} : found->second;
+  return found == failed_starts_.end() ? node_->core()->catalog->thrown_at_start(engine) : found->second;
 }
 
 access_rules engine_host::keep_rules(const identity& engine, const engine_config& config) const {

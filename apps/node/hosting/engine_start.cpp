@@ -83,7 +83,8 @@ expected<unit> start_engines(engine_host& h, node& n, std::vector<engine_config>
       done = cannot_run(e);
     } else if (e.place == engine_place::here && e.is_configured) {
       const auto started = keys.contains(id) ? h.run(e, keys.at(id)) : h.run(e);
-      if (!started && started.error() != errc::stale && started.error() != errc::bad_checksum)
+      const bool has_thrown = n.core()->catalog->thrown_at_start(id) != errc::none;
+      if (!started && !has_thrown && started.error() != errc::stale && started.error() != errc::bad_checksum)
         return error{started.code(), "engine " + e.name + ": " + started.error().detail};
       if (!started) done = started;
     } else if (e.place == engine_place::here && e.starts) {

@@ -309,7 +309,7 @@ TEST_CASE("an idempotency key is refused unless its caller is the same after a r
     const auto bank = w["client"].remote<scripted_actor>(id_of(w, "a"), {.idempotency_key = 7}, engine->id);
     return w.ask<std::string>(bank, run_atom_v, std::string{"x"});
   };
-  const auto refused = pay_as({.name = "shop"});
+  const auto refused = pay_as({});
   REQUIRE_FALSE(refused);
   CHECK(mentions(to_string(refused.error()), "give the calling engine a `key`"));
   for (int run = 0; run < 2; ++run) {

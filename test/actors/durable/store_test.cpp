@@ -1,8 +1,6 @@
 // The store of a durable engine: values, scans, limits, and what an operator sees.
 #include "actors/durable/scripted.hpp"
 
-#include <filesystem>
-
 namespace durable_test {
 namespace {
 
@@ -21,13 +19,6 @@ struct new_person {
 template <class Inspector>
 bool inspect(Inspector& f, new_person& x) {
   return f.object(x).fields(f.field("name", x.name), f.field("age", x.age).fallback(18));
-}
-
-auto spawn_account(hanse::node& node, const key_pair& key) {
-  // [spawn]
-  auto made = node.spawn_engine<account_actor, bank_account>({.name = "savings", .key = key});
-  // [spawn]
-  return made;
 }
 
 } // namespace
@@ -147,33 +138,6 @@ TEST_CASE("a write beyond the quota or a limit undoes its turn, and erasing make
   REQUIRE(engines->size() == 1);
   CHECK(engines->front().is_running);
   CHECK(engines->front().bytes == 2 * (48 + 1 + 403) + 3 + 5);
-}
-
-TEST_CASE("real nodes keep an engine's state in their data directory, or in memory if they have none") {
-  auto folder = (std::filesystem::temp_directory_path() / "hanse-durable-XXXXXX").string();
-  REQUIRE(mkdtemp(folder.data()));
-  caf::actor_system_config config;
-  caf::actor_system system{config};
-  system_random random;
-  const auto key = key_pair::generate(random);
-  const auto deposit = [&](const std::string& data_dir) {
-    auto n = node::start(system, {.data_dir = data_dir});
-    REQUIRE(n);
-    auto made = spawn_account(**n, key);
-    REQUIRE(made);
-    CHECK((*n)->spawn_engine<account_actor, bank_account>({.key = key}).code() == errc::already_exists);
-    caf::scoped_actor self{system};
-    const auto engine = (*n)->remote<account_actor>(made->id, reliably);
-    for (int i = 0; i < 200; ++i) compat::send(self.ptr(), engine, deposit_atom_v, std::int64_t{1});
-    std::int64_t balance = -1;
-    compat::request(self.ptr(), engine, caf::infinite, balance_atom_v)
-        .receive([&](std::int64_t x) { balance = x; }, [](const caf::error& why) { FAIL_CHECK(to_string(why)); });
-    return balance;
-  };
-  CHECK(deposit(folder) == 200);
-  CHECK(deposit(folder) == 400);
-  CHECK(deposit("") == 200);
-  std::filesystem::remove_all(folder);
 }
 
 } // namespace durable_test

@@ -1,5 +1,6 @@
 #include "generated/access_control/engine.hpp"
 
+#include <hanse/actors/base/node_core.hpp>
 #include <hanse/hanse.hpp>
 
 namespace outsiders {
@@ -154,6 +155,7 @@ hanse::expected<hanse::identity> spawn(hanse::node& n, hanse::engine_options opt
     return id_of(n.spawn_engine<ruled_actor, engine<hanse::durable_context>>(std::move(options), setting));
   if (setting.plan.has_rules) return id_of(n.spawn_engine<ruled_actor, plain>(std::move(options), setting));
   const auto actor = hanse::internal::spawn_state<ruled_actor, plain>(n.core(), options, setting);
+  n.core()->own(actor);
   return id_of(n.host(caf::actor_cast<open_actor>(actor), std::move(options))); // without `quit`
 }
 

@@ -1,0 +1,12 @@
+// The private key of a durable engine, by which the node finds the engine's data.
+#pragma once
+
+#include "hanse/actors/node.hpp"
+
+namespace hanse::internal {
+
+/// Returns the key in `options`, or else the key that belongs to the engine's name. Errors: `bad_config` (the engine
+/// would lose its data), `already_exists` (the name has data under another key).
+expected<key_pair> key_of_durable(const node_core& core, hosting how, const engine_options& options);
+
+} // namespace hanse::internal
