@@ -160,6 +160,12 @@ TEST_CASE_FIXTURE(topic_fixture, "an event of a node that may not publish is dro
   auto log = std::make_shared<event_log>();
   REQUIRE(log_events(*b, topic, log));
   REQUIRE(joins(*b, topic));
+  // A roster's version is the time at which it was made. So c's own roster must exist before the forged one, or b would
+  // ignore the forged one. Once c has the advert, both nodes' topics know the domain and each other.
+  REQUIRE(eventually([&] {
+    const auto report = c->topics->report(topic);
+    return report && report->in_domain;
+  }));
   // What c sends comes from a machine that believes that everyone may publish.
   system_random random;
   key_event_verifier verifier;
@@ -187,17 +193,14 @@ TEST_CASE_FIXTURE(topic_fixture, "an event of a node that may not publish is dro
   REQUIRE(forger.publish(topic, c->node->id(), text("forbidden"), event_mode::causal, now));
   forger.flush(now, out);
   const auto before = drops(*b->node, errc::permission_denied);
-  // The topics of b may learn a little later than its domains that c is a member, and refuse everything until then.
-  CHECK(eventually([&] {
-    for (const auto& effect : out)
-      if (const auto* m = std::get_if<peer_message>(&effect)) {
-        auto p = note_to(c->node->id(), m->to, topic_node_protocols().front(), shared_bytes{bytes{m->body}});
-        p.message.routing.scope = scope_kind::domain;
-        p.message.routing.domain = domain;
-        (void)c->node->send(std::move(p));
-      }
-    return b->topics->report(topic)->info.multicast.unauthorised > 0;
-  }));
+  for (const auto& effect : out)
+    if (const auto* m = std::get_if<peer_message>(&effect)) {
+      auto p = note_to(c->node->id(), m->to, topic_node_protocols().front(), shared_bytes{bytes{m->body}});
+      p.message.routing.scope = scope_kind::domain;
+      p.message.routing.domain = domain;
+      (void)c->node->send(std::move(p));
+    }
+  CHECK(eventually([&] { return b->topics->report(topic)->info.multicast.unauthorised > 0; }));
   CHECK(eventually([&] { return drops(*b->node, errc::permission_denied) > before; }));
   CHECK(log->size() == 0);
 }
