@@ -12,7 +12,7 @@ add_test(NAME tidy_fit_jobs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/fit_jobs.sh ${PR
 set_tests_properties(tidy_fit_jobs PROPERTIES LABELS tidy)
 find_program(PYTHON_PROGRAM python3)
 if(PYTHON_PROGRAM)
-  foreach(name names python_floors snippet_needs)
+  foreach(name names python_floors sentences snippet_needs)
     add_test(NAME tidy_${name} COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py)
     set_tests_properties(tidy_${name} PROPERTIES LABELS tidy)
   endforeach()
