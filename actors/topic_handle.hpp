@@ -17,8 +17,6 @@ struct subscribe_options {
   std::uint32_t history = 0; ///< how many earlier events come first; topic_history_max: all
   /// Called in the subscriber with the number of events that it will never get, because no node has them any more.
   std::function<void(std::uint64_t missed)> on_gap = {};
-  /// Must be true. An event always counts as a call of its publisher, so the rules of a subscribing engine apply to it.
-  bool checks_callers = true;
   /// Continues after this cursor, instead of `history`. A durable engine that has a cursor of its own ignores it.
   std::optional<topic_cursor> cursor = {};
   /// Called in the subscriber for each gap, in its place among the events. Unless the subscriber is durable, an event
@@ -106,7 +104,7 @@ public:
   /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on. That
   /// takes a second if no other node takes part. hanse::caller names an event's publisher. A durable engine waits
   /// without a timeout.
-  /// Errors: `table_full`, `timed_out`, `bad_value` (`checks_callers` is false).
+  /// Errors: `table_full`, `timed_out`.
   result<subscription> subscribe(const Interface& subscriber, subscribe_options options = {}) const {
     return this->subscribe_actor(caf::actor_cast<caf::strong_actor_ptr>(subscriber), handlers_of<Interface>(),
                                  std::move(options));

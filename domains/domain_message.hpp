@@ -13,9 +13,8 @@ inline const protocol_id& domain_protocol() {
   return p;
 }
 
-/// What a node's advert lists. The minor version 1 says that the node can verify a large event whose secret is derived
-/// from no pre-shared key (domain_node::secrets), and can read values that share a signature. The bodies are those of
-/// 1.0.
+/// What a node's advert lists. Nodes of 0.10 send values with shared signatures only to a node that lists the minor
+/// version 1. The bodies are those of 1.0.
 inline protocol_id advertised_domain_protocol() {
   return {domain_protocol().name, 1, 1};
 }

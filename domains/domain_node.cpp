@@ -121,8 +121,7 @@ domain_node::entry& domain_node::make_entry(const identity& domain) {
 expected<std::unique_ptr<membership_protocol>> domain_node::make_membership(const identity& domain,
                                                                             const protocol_stack& stack, bool is_new) {
   const auto judge = [domain](byte_view data) { return judge_advert(domain, data); };
-  const auto release = [this, domain](const identity& member) { return release_in(domain, member); };
-  return protocols_.open(stack, {domain, own_, judge, random_, is_new, config_.clock_lead_ms, release});
+  return protocols_.open(stack, {domain, own_, judge, random_, is_new, config_.clock_lead_ms});
 }
 
 expected<unit> domain_node::open_membership(entry& e, bool is_new) {

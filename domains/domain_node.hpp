@@ -146,8 +146,7 @@ public:
   /// key, the newest first, and last that of no key. Errors: `not_found` (not in that domain).
   ///
   /// A replica must know the secret of a large event to verify it, and members have different keys after a rotation.
-  /// So large events use the secret of no key. A node of 0.9 tries only the secrets of its keys. While a member may be
-  /// such a node, they use the oldest key.
+  /// So new large events use the secret of no key. Those that releases up to 0.10 have stored may use any other.
   expected<std::vector<eris_key>> secrets(const identity& domain);
 
   /// Sets the topics that this node takes part in (`topics::take_rosters`), for the members that the domain's overlay
@@ -272,9 +271,6 @@ private:
   const entry* heir_of(const identity& domain) const;
   void inherit(entry& e, time_ms now, domain_effects& out);
   bool is_private(const identity& domain) const;
-  member_release release_of(entry& e, const identity& member, byte_view admitted_with) const;
-  member_release release_in(const identity& domain, const identity& member) const;
-  bool may_have_members_of_0_9(entry& e) const;
   bool may_hear_of(const entry& e, const identity& node) const;
   bool announces(const entry& e) const;
   const signed_domain_advert* sought_advert(const search_asked& asked) const;

@@ -140,7 +140,6 @@ void domain_node::node_advert(const identity& node, bytes advert) {
   search_.add(node, advert, seen_[node]);
   if (node_adverts_[node] == advert) return;
   note_advert_in_overlays(node, advert);
-  for (auto& [domain, e] : entries_) e->upgraded_members.erase(node); // it may run an earlier release again
   node_adverts_[node] = std::move(advert);
 }
 
@@ -176,7 +175,6 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
             },
             [&](member_removed& r) {
               is_other_view = true;
-              e.upgraded_members.erase(r.member);
               forget_unless_member(r.member);
               out.push_back(domain_change{e.domain, r});
             },

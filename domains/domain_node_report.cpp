@@ -186,48 +186,12 @@ std::vector<bytes> domain_node::moved_introducers(const identity& domain, const 
   return moved;
 }
 
-/// Judges a member by the advert of its link, or else by the one with which it was admitted or named an introducer.
-member_release domain_node::release_of(entry& e, const identity& member, byte_view admitted_with) const {
-  if (member == self_ || e.upgraded_members.contains(member)) return member_release::later;
-  const auto is_upgraded = [](byte_view wire) {
-    const auto advert = decode_node_advert(wire);
-    const auto wanted = advertised_domain_protocol();
-    return advert && std::ranges::any_of(advert->value.protocols, [&wanted](const protocol_id& p) {
-             return p.name == wanted.name && p.major == wanted.major && p.minor >= wanted.minor;
-           });
-  };
-  if (const auto linked = node_adverts_.find(member); linked != node_adverts_.end()) {
-    if (!is_upgraded(linked->second)) return member_release::of_0_9;
-  } else if (!is_upgraded(admitted_with)) {
-    const auto* advert = adverts_.find(e.domain);
-    const auto introducers = advert ? introducers_of(advert->value) : std::vector<introducer>{};
-    const auto named = std::ranges::find(introducers, member, &introducer::node);
-    if (named == introducers.end() || !is_upgraded(named->advert)) return member_release::perhaps_0_9;
-  }
-  if (e.membership->is_member(member)) e.upgraded_members.insert(member);
-  return member_release::later;
-}
-
-member_release domain_node::release_in(const identity& domain, const identity& member) const {
-  auto* e = find_entry(domain);
-  if (e == nullptr || !e->membership) return member_release::perhaps_0_9;
-  const auto* lattice = e->upgraded_members.contains(member) ? nullptr : e->lattice();
-  return release_of(*e, member, lattice ? lattice->map().advert_of(member) : bytes{});
-}
-
-bool domain_node::may_have_members_of_0_9(entry& e) const {
-  return !e.is_complete || std::ranges::any_of(e.membership->members(), [&](const lattice_member& m) {
-    return release_of(e, m.view.member, m.view.value) != member_release::later;
-  });
-}
-
 expected<std::vector<eris_key>> domain_node::secrets(const identity& domain) {
   auto* e = find_active(domain);
   if (!e) return error{errc::not_found, "this node is not in that domain"};
   const auto keyless = convergence_secret(domain, {});
   std::vector<eris_key> all{keyless};
   for (const auto& key : e->keys) all.push_back(convergence_secret(domain, {key}));
-  if (!e->keys.empty() && may_have_members_of_0_9(*e)) all.front() = all.back();
   all.push_back(keyless);
   return all;
 }

@@ -133,11 +133,6 @@ const protocol_id& gap_protocol() {
   return p;
 }
 
-error refusal_of_unchecked_events() {
-  return {errc::bad_value, "checks_callers cannot be false, because an engine's rules always hold for events; remove "
-                           "it, admit the publishers in `callers`, and close the other handlers in `handler_callers`"};
-}
-
 expected<topic_gap> read_gap(const envelope& message) {
   HANSE_TRY(const auto queued, read_queued_gap(message));
   return queued.gap;

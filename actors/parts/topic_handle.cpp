@@ -211,9 +211,7 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
                       untold = std::make_shared<std::atomic<std::uint64_t>>(0)](std::uint64_t missed) {
       if (untold->fetch_add(missed) == 0) run_in(subscriber, [on_gap, untold] { on_gap(untold->exchange(0)); });
     };
-  const auto refusal = !subscriber               ? error{errc::bad_value, "the subscriber is an empty handle"}
-                       : !options.checks_callers ? refusal_of_unchecked_events()
-                                                 : state_->refusal;
+  const auto refusal = subscriber ? state_->refusal : error{errc::bad_value, "the subscriber is an empty handle"};
   std::function<void()> forget;
   if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none) {
     forget =

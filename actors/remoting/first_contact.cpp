@@ -47,8 +47,7 @@ expected<first_contact> make_first_contact(const std::string& host, std::uint16_
   for (const auto& protocol : said.protocols)
     if (protocol.name == accepted_at_protocol_name && protocol.major == 1)
       return first_contact{tls->peer(), protocol.minor};
-  return error{errc::unsupported_version,
-               "the node there has not loaded hanse::remoting, or is too old; it needs Hanse 0.9 or later"};
+  return error{errc::unsupported_version, "the node there has not loaded hanse::remoting, or is too old"};
 }
 
 expected<caf::actor> spawn_server_of(const node_core& core, const identity& peer, const std::string& address) {

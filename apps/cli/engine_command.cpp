@@ -37,13 +37,6 @@ void print_imported(command_context& c, const arrived_engine& e) {
     c.err << "hanse: the file cannot be removed; remove it yourself, so that the engine is not imported twice\n";
 }
 
-void print_exported(command_context& c, const left_engine& e) {
-  print_engine_name(c, e);
-  if (e.exposes_key.value_or(false)) // from a node of 0.9 that has written the file itself
-    c.err << "hanse: the node's keys have a passphrase, but the key in this file has none. Keep the file as safe as a "
-             "key, or import it here and export it with --encrypt\n";
-}
-
 void print_rekeyed(command_context& c, const rekey_engine_request::reply& e) {
   print_engine_name(c, e);
   if (e.may_share_keys.value_or(false))
@@ -147,8 +140,7 @@ struct engine_move_options {
 };
 
 template <class Reply>
-void print_moved(command_context& c, const char* doing, const expected<Reply>& answer,
-                 void (*show)(command_context&, const Reply&)) {
+void print_moved(command_context& c, const char* doing, const expected<Reply>& answer, const auto& show) {
   if (!answer) return c.fail_to_ask(doing, answer.error());
   c.print(*answer, [&] { show(c, *answer); });
 }
@@ -178,7 +170,7 @@ expected<left_engine> export_from_here(const command_context& c, const engine_mo
 }
 
 void engine_export(command_context& c, const engine_move_options& o) {
-  print_moved(c, "export the engine", export_from_here(c, o), print_exported);
+  print_moved(c, "export the engine", export_from_here(c, o), print_engine_name);
 }
 
 expected<arrived_engine> import_to_here(const command_context& c, const engine_move_options& o) {

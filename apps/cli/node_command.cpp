@@ -318,13 +318,6 @@ expected<backup_request::reply> fetch_backup(const fs::path& socket, const fs::p
   return answer;
 }
 
-/// Whether a node has stored files that it leaves out of its backups, as releases up to 0.9 do.
-bool leaves_out_content(const fs::path& socket, const backup_request::reply& answer) {
-  if (answer.damaged_blocks) return false;
-  const auto stat = ask_node(socket, block_stat_request{}, backup_timeout);
-  return !stat || std::ranges::any_of(stat->domains, [](const auto& domain) { return domain.blocks != 0; });
-}
-
 void node_backup(command_context& c, const backup_options& o) {
   const auto directory = fs::absolute(o.backup);
   if (!o.directory.empty()) {
@@ -337,14 +330,9 @@ void node_backup(command_context& c, const backup_options& o) {
   const auto done =
       is_direct ? fetch_backup(c.socket(), directory) : ask_node(c.socket(), backup_request{directory}, backup_timeout);
   if (!done) return c.fail_to_ask("make a backup", done.error());
-  if (leaves_out_content(c.socket(), *done))
-    return c.fail("make a whole backup",
-                  {errc::unsupported_version, directory.string() +
-                                                  " lacks the node's stored files, because the node "
-                                                  "runs an earlier release; stop it, and use --stopped DIR"});
   c.print(*done, [&] { print_members(c, {{"directory", done->directory.string()}}); });
-  if (const auto damaged = done->damaged_blocks.value_or(0); damaged != 0)
-    c.err << "hanse: the backup lacks " << damaged
+  if (done->damaged_blocks != 0)
+    c.err << "hanse: the backup lacks " << done->damaged_blocks
           << " blocks that are damaged at the node; see `hanse block verify`\n";
 }
 

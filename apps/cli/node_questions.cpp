@@ -55,8 +55,8 @@ const char* link_of(const listed_peer& peer) {
 }
 
 const char* known_of(const listed_peer& peer) {
-  if (peer.added == true) return "added";
-  return peer.known == true ? "yes" : "-";
+  if (peer.added) return "added";
+  return peer.known ? "yes" : "-";
 }
 
 void print_peers(command_context& c, const peers_request::reply& answer) {

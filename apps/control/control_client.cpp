@@ -1,12 +1,9 @@
 // See control_client.hpp. The deadline covers connecting, writing and waiting together.
 #include "hanse/control/control_client.hpp"
 
-#include "hanse/control/requests/domains.hpp"
 #include "hanse/control/requests/nodes.hpp"
-#include "hanse/control/requests/topics.hpp"
 
 #include <cstdlib>
-#include <map>
 
 namespace hanse::app {
 namespace {
@@ -32,25 +29,8 @@ control_result with_age_explained(const nlohmann::json& request, control_result 
   return answer;
 }
 
-/// A node of 0.9 reports in a field of its result that it has fulfilled only a part of these requests.
-control_result with_rest_as_error(const nlohmann::json& request, control_result answer,
-                                  const progress_watch& on_progress) {
-  static const std::map<std::string, const char*> fields{{topic_publish_request::info.command, "refused"},
-                                                         {domain_import_request::info.command, "problems"},
-                                                         {reload_request::info.command, "needs_restart"}};
-  const auto command = request.value("command", nlohmann::json{});
-  const auto field = command.is_string() ? fields.find(command.get<std::string>()) : fields.end();
-  if (!answer || !answer->is_object() || field == fields.end() ||
-      answer->value(field->second, nlohmann::json{}).empty())
-    return answer;
-  if (on_progress) on_progress(*answer);
-  return error{errc::truncated, "the node has fulfilled only a part of the request: " + to_line(*answer)};
-}
-
 /// An answer wraps what a request has brought, so it may be deeper.
-message_channel channel_to_node(unique_fd socket, const stop_event* cancel) {
-  return {std::move(socket), message_reader{2 * request_depth_max}, cancel};
-}
+constexpr auto answer_depth_max = 2 * request_depth_max;
 
 } // namespace
 
@@ -78,17 +58,11 @@ expected<control_session> control_session::open(const fs::path& place, const sto
 }
 
 control_session::control_session(const fs::path& place, unique_fd socket, const stop_event* cancel)
-    : socket_(split_node_address(place).first), cancel_(cancel), channel_(channel_to_node(std::move(socket), cancel)),
-      node_(split_node_address(place).second) {}
+    : channel_(std::move(socket), message_reader{answer_depth_max}, cancel), node_(split_node_address(place).second) {}
 
 control_result control_session::ask(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                                     const progress_watch& on_progress) {
   auto result = exchange(request, timeout, file, on_progress);
-  if (!result && result.error().detail.find("report_failure: unknown key") != std::string::npos) { // a node of 0.9
-    auto older = request;
-    older.erase("report_failure");
-    result = exchange(older, timeout, file, on_progress);
-  }
   while (result && result->contains("continue_after")) { // a long list comes in pages
     auto rest = request;
     rest["after"] = std::move((*result)["continue_after"]);
@@ -100,7 +74,7 @@ control_result control_session::ask(const nlohmann::json& request, std::chrono::
       else
         list = std::move(value);
   }
-  return with_rest_as_error(request, with_age_explained(request, std::move(result)), on_progress);
+  return with_age_explained(request, std::move(result));
 }
 
 control_result control_session::exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
@@ -115,15 +89,9 @@ control_result control_session::exchange(const nlohmann::json& request, std::chr
 }
 
 expected<unit> control_session::ask_for_frames(steady_time deadline, std::chrono::milliseconds timeout) {
-  const auto answer = round_trip({{"command", frames_command}}, deadline, timeout, -1, {});
-  if (answer) {
-    channel_.use_frames();
-  } else if (answer.code() == errc::bad_value) { // a node of 0.9, which may have allowed this connection one request
-    HANSE_TRY(auto socket, connect_local(socket_));
-    channel_ = channel_to_node(std::move(socket), cancel_);
-  } else {
-    return answer.error();
-  }
+  const nlohmann::json request{{"command", frames_command}};
+  HANSE_CHECK(with_age_explained(request, round_trip(request, deadline, timeout, -1, {})));
+  channel_.use_frames();
   has_chosen_encoding_ = true;
   return ok();
 }

@@ -38,8 +38,6 @@ private:
   control_result exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                           const progress_watch& on_progress);
 
-  std::filesystem::path socket_;
-  const stop_event* cancel_;
   message_channel channel_;
   bool has_chosen_encoding_ = false;
   std::string node_; ///< the node that the one at the socket asks; empty: the one at the socket answers

@@ -13,7 +13,7 @@ inline constexpr std::size_t tree_folders_max = 1'048'576;
 inline constexpr std::size_t open_entries_max = 4 * manifest_entries_max;
 
 /// A manifest has the modes of its entries, but not its own. So a root with an unusual mode gets one more entry, an
-/// empty file with that mode. A new version of the manifest would make such trees unreadable for nodes of 0.9.
+/// empty file with that mode.
 inline constexpr std::string_view root_mode_name = ".hanse-root-mode";
 inline constexpr std::uint16_t usual_root_mode = 0755;
 

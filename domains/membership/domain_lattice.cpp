@@ -24,7 +24,6 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
   HANSE_CHECK(in.finish());
   if (setup.is_new) c.lace.tip_answers_min = 1;
   c.clock_lead_ms = setup.clock_lead_ms;
-  c.release_of = setup.release_of;
   return std::unique_ptr<membership_protocol>{
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
 }
@@ -203,8 +202,6 @@ void domain_lattice::follow_values(membership_effects& changes, bool is_own_bloc
   const auto is_advert = [](const membership_effect& e) { return std::holds_alternative<config_changed>(e); };
   if (!is_own_block && std::ranges::any_of(changes, is_advert)) values_->doubt(now);
   values_->follow_map(is_own_block, now);
-  for (const auto& change : changes)
-    if (const auto* added = std::get_if<member_added>(&change)) values_->note_member(added->member, now);
   std::erase_if(changes, [this](const membership_effect& e) {
     const auto* change = std::get_if<value_changed>(&e);
     const auto* key = change ? std::get_if<std::string>(&change->key) : nullptr;

@@ -30,7 +30,6 @@ struct lattice_config {
   std::uint32_t archive_ms = 30'000;           ///< an archive that has not arrived after this time is given up
   std::size_t archive_step_bytes = 128 * 1024; ///< bytes of an archive that one tick processes
   std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
-  release_finder release_of = {};              ///< none: each member may run 0.9
 };
 
 /// `random` must outlive the machine.

@@ -114,15 +114,12 @@ expected<std::vector<bytes>> domain_lattice::news_for(byte_view theirs) const {
     blocks.add(lace_.graph()[b].wire.view());
   }
   blocks.finish();
-  const bool may_share = values_->may_share_signatures(); // any member may read the file
   for (std::size_t i = 0; i < held.hashes.size(); ++i) {
     const auto range = range_at(i, held.depth);
     if (values_->table().hash_of(range) == held.hashes[i]) continue;
     const auto all = values_->table().leaf(range, SIZE_MAX);
     for (const auto& entry : all.value_or(internal::value_list{}))
-      if (entry->signature == internal::entry_signature::own ||
-          (may_share && entry->signature == internal::entry_signature::shared))
-        entries.add(entry->wire.view());
+      if (entry->signature != internal::entry_signature::missing) entries.add(entry->wire.view());
   }
   entries.finish();
   return items;

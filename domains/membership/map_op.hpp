@@ -16,9 +16,8 @@ inline constexpr std::size_t map_value_max = 16 * 1024;        ///< bytes of a v
 inline constexpr std::size_t map_advert_max = 48 * 1024;       ///< bytes of a DomainAdvert; below block_payload_max
 inline constexpr std::size_t checkpoint_signature_max = 16384; ///< bytes; about 64 parts with their descriptors
 
-/// The values of an Add that comes just before a Revoke, which has no field for its reason. Release 0.9 erases the
-/// replicas of an expelled member unless it finds `replaced_mark`. Later releases do so only if they find
-/// `erased_mark`.
+/// The values of an Add that comes just before a Revoke, which has no field for its reason. Members erase the
+/// replicas of an expelled member only if they find `erased_mark`.
 inline constexpr std::string_view replaced_mark = "replaced", erased_mark = "erased";
 
 /// The key of a value: a member, or free text.

@@ -138,9 +138,6 @@ public:
   std::vector<identity> member_ids() const; ///< only their identities
   std::size_t member_count() const noexcept { return member_count_; }
 
-  /// The node advert with which a member was admitted; empty if there is none.
-  bytes advert_of(const identity& member) const;
-
   /// The value of a register; nothing if it does not exist.
   std::optional<bytes> value_of(std::string_view key) const;
   std::vector<std::pair<std::string, bytes>> registers() const; ///< ascending by key

@@ -235,10 +235,6 @@ public:
 
 std::string_view to_string(map_op_kind k) noexcept;
 
-/// What a node knows about the release that a member runs. Only a link tells for certain that it is 0.9.
-enum class member_release : std::uint8_t { of_0_9, perhaps_0_9, later };
-using release_finder = std::function<member_release(const identity& member)>;
-
 /// What an implementation is created with. `random` outlives it.
 struct membership_setup {
   const identity& domain;
@@ -247,7 +243,6 @@ struct membership_setup {
   random_source& random;
   bool is_new = true; ///< this node has not written here yet, so a single answer may confirm its tip
   std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
-  release_finder release_of = {};
 };
 
 using protocol_parameters = std::map<std::string, std::string>;

@@ -149,10 +149,6 @@ member_level membership_map::level_of(const identity& who) const noexcept {
   return k == no_key ? level_none : keys_[k].shown.level;
 }
 
-bytes membership_map::advert_of(const identity& member) const {
-  return is_member(member) ? value_at(*lace_, keys_[find_key(member)].shown.value) : bytes{};
-}
-
 std::vector<member_view> membership_map::members() const {
   std::vector<member_view> out;
   for (const auto& [name, k] : key_by_name_) {

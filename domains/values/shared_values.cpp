@@ -1,4 +1,4 @@
-// Writes, rights and rows. The messages are in value_traffic.cpp, and the signing in value_signatures.cpp.
+// Writes, rights and rows. The messages are in value_traffic.cpp.
 #include "hanse/domains/values/internal/shared_values.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -47,7 +47,7 @@ bool has_new_date(const value_entry& entry) {
 
 shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync,
                              random_source& random, const lattice_config& config)
-    : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), random_(random), release_of_(config.release_of),
+    : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), random_(random),
       table_(domain, config.clock_lead_ms), verifier_(domain), rounds_(lace_sync_config{}.forward_ms) {
   table_.on_change = [this](std::string_view key) {
     if (!before_.contains(key)) before_.emplace(key, value_of(key));
@@ -198,6 +198,16 @@ void shared_values::sign_again(const value_list& entries, const value_ptr& winne
   sign({.key = key, .value = winner->value, .original = original}, entries, now);
 }
 
+void shared_values::sign_drafts() {
+  constexpr std::size_t batch_min = 4; // smaller: proofs take space although they save little time
+  for (std::span rest{drafts_}; !rest.empty();) {
+    const auto count = rest.size() >= batch_min ? std::min(rest.size(), value_batch_max) : 1;
+    internal::sign_drafts(own_, rest.first(count), random_);
+    rest = rest.subspan(count);
+  }
+  drafts_.clear();
+}
+
 bool shared_values::carries_for(const identity& author) const {
   const auto& self = own_.identity();
   return (author == self || map_.level_of(self) <= level_introducer) && map_.may(author, domain_action::record);
@@ -300,7 +310,6 @@ void shared_values::end_fading() {
 
 void shared_values::follow_map(bool is_own_block, time_ms now) {
   if (!is_started_) return;
-  may_have_shared_ = true;
   const auto& self = own_.identity();
   if (const auto founded = map_.founded_ms(); founded < std::exchange(founded_ms_, founded)) {
     awaits_older_ = true;

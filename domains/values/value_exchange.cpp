@@ -16,8 +16,8 @@ constexpr time_ms pull_turn_ms = 60'000;
 /// Fills an answer until its page is full.
 class page_filler {
 public:
-  page_filler(const value_table& table, const values_ask& ask, bool reads_shared, value_list& early)
-      : table_(table), ask_(ask), reads_shared_(reads_shared), early_(early) {}
+  page_filler(const value_table& table, const values_ask& ask, value_list& early)
+      : table_(table), ask_(ask), early_(early) {}
 
   values_answer fill() && {
     for (const auto& asked : ask_.ranges) {
@@ -27,7 +27,7 @@ public:
         for (const auto& part : asked.range.parts()) add_hash(part);
     }
     answer_.number = ask_.number;
-    answer_.early += early_.size();
+    answer_.early = early_.size();
     return std::move(answer_);
   }
 
@@ -48,16 +48,13 @@ private:
       bytes_ += e->wire.size();
       if (is_early(*e, ask_.now))
         early_.push_back(e);
-      else if (reads_shared_ || e->signature != entry_signature::shared)
+      else
         answer_.entries.push_back(e->wire.view());
-      else if (!is_replaced(*e, table_.find(e->key)))
-        ++answer_.early; // so that a newcomer waits until the value is signed again
     }
   }
 
   const value_table& table_;
   const values_ask& ask_;
-  bool reads_shared_;
   value_list& early_;
   values_answer answer_;
   std::size_t bytes_ = 0;
@@ -65,8 +62,8 @@ private:
 
 } // namespace
 
-values_answer answer_ask(const value_table& table, const values_ask& ask, bool reads_shared, value_list& early) {
-  return page_filler{table, ask, reads_shared, early}.fill();
+values_answer answer_ask(const value_table& table, const values_ask& ask, value_list& early) {
+  return page_filler{table, ask, early}.fill();
 }
 
 value_pull::value_pull(const identity& from, const values_summary& summary, std::uint64_t first_number, time_ms now)

@@ -74,8 +74,6 @@ expected<unit> shared_values::receive(const identity& from, byte_view body, time
 
 /// A summary may have waited in its sender's queue while this node was down. So only a pull ends a member's doubt.
 void shared_values::on(const identity& from, const values_summary& summary, time_ms now) {
-  if (may_have_shared_ && summary.root != root() && map_.is_member(from) && release_of(from) == member_release::of_0_9)
-    stop_sharing_signatures(now);
   const bool is_equal = summary.root == root();
   const bool may_be_stale = is_in_doubt_ && has_joined();
   if (may_be_stale && summary.since_ms == no_values && map_.is_member(from))
@@ -105,7 +103,7 @@ expected<unit> shared_values::on(const identity& from, const values_ask& ask, ti
   value_list early;
   auto wanted = ask;
   if (map_.level_of(own_.identity()) <= level_introducer) wanted.now = std::max(ask.now, shared_ms_);
-  auto body = encode(answer_ask(table_, wanted, release_of(from) == member_release::later, early));
+  auto body = encode(answer_ask(table_, wanted, early));
   served += std::max(body.size(), ask.page_bytes);
   out_.emplace_back(peer_message{from, std::move(body)});
   std::erase_if(early, [this](const value_ptr& e) { return e->author != own_.identity(); });
@@ -143,7 +141,6 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
     else if (!verifier_.accepts(*entry))
       return error{errc::bad_signature, "an entry of a value"};
     ++got.taken;
-    may_have_shared_ |= is_shared;
     if (is_ahead) reach_ms_ = shared_ms_ = dated_ms;
     table_.add(entry, now);
     sync_.changed(now);
@@ -194,15 +191,13 @@ void shared_values::send_updates(time_ms now) {
   const bool is_too_much = std::exchange(update_bytes_, 0) > value_update_bytes_max;
   auto items = std::exchange(updates_, {});
   std::erase_if(items, [this](const pending_update& item) { return !table_.contains(item.entry); });
-  const bool has_shared = std::ranges::any_of(
-      items, [](const pending_update& item) { return item.entry->signature == entry_signature::shared; });
   for (const auto& to : sync_.near_peers()) {
     const bool is_neighbour = std::binary_search(neighbours.begin(), neighbours.end(), to);
     values_update update;
     for (const auto& item : items)
       if (is_own(item) || (is_neighbour && item.from != to && item.entry->author != to))
         update.entries.push_back(item.entry->wire.view());
-    if (is_too_much || (has_shared && release_of(to) != member_release::later))
+    if (is_too_much)
       compare(to);
     else if (!update.entries.empty() && map_.is_member(to))
       out_.emplace_back(peer_message{to, encode(update)});

@@ -110,7 +110,7 @@ std::vector<record> idempotency_table::records_of(const identity& engine) const 
   for (const auto& [k, e] : entries_) {
     if (std::get<1>(k) != engine) continue;
     auto moving = e;
-    if (size_if_large(e.end) != 0) moving.end = internal::answer_too_large(); // a node of 0.9 would refuse the record
+    if (size_if_large(e.end) != 0) moving.end = internal::answer_too_large(); // a move carries no large answer
     all.push_back(record_of(k, &moving));
   }
   return all;

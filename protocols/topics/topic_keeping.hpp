@@ -27,7 +27,7 @@ inline constexpr time_ms automatic_log_age_ms = 30ULL * 24 * 3'600'000;
 ///
 /// Such a log drops what its subscribers have handled, so its receipt must not stand for another one's. Therefore each
 /// node has a slightly different retention, with as many more milliseconds as fewer bytes. None of them includes
-/// another, and so a log owes its events to every such replica (retention_guard.hpp), in release 0.9 too.
+/// another, and so a log owes its events to every such replica (retention_guard.hpp).
 topic_retention automatic_retention(const identity& node);
 bool is_automatic(const topic_retention& retention) noexcept;
 

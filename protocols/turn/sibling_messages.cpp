@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t sibling_part_bytes = body_size_max / 2;
 constexpr std::uint32_t sibling_parts_max = 4 * message_size_max / sibling_part_bytes;
-constexpr std::array retired_sibling_words{0, 11};
+constexpr std::array retired_sibling_words{0, 11, 14, 15};
 
 constexpr auto sibling_part_fields = [](auto& p, const auto& f) {
   f(field(p.of.word, sibling_message_kind::causes), p.of.change, field(p.of.key, object_key_size_max), p.number,
@@ -40,7 +40,7 @@ expected<sibling_part> read_sibling_part(const envelope& e) {
   transfer(in, part, sibling_part_fields);
   HANSE_CHECK(in.finish());
   if (std::ranges::count(retired_sibling_words, static_cast<int>(part.of.word)) > 0)
-    return error{errc::unsupported_version, "the other engine runs on Hanse 0.7 or earlier; upgrade its node"};
+    return error{errc::unsupported_version, "the other engine runs on Hanse 0.9 or earlier; upgrade its node"};
   const bool is_numbered = e.stream && call.header.position.number != 0;
   if (part.index >= part.count || part.of.key.find('\0') != std::string::npos ||
       is_numbered != is_reliable(part.of.word))

@@ -478,9 +478,8 @@ bool turn_machine::takes_word_at_once(const inbound& in) {
     if (!rows_.next.empty()) commits_.suggest(now());
     return true;
   }
-  if (!part || !is_about_owners(part->of.word)) return false;
-  if (part->of.word == sibling_message_kind::owners_wanted && phase_ == run_phase::open &&
-      maintenance_.size() < sibling_requests_max)
+  if (!part || part->of.word != sibling_message_kind::owners_wanted) return false;
+  if (phase_ == run_phase::open && maintenance_.size() < sibling_requests_max)
     maintenance_.emplace_back([from = in.message.source](turn_machine& m) { return m.moves_.repeat_claims(from); });
   return true;
 }

@@ -98,7 +98,7 @@ constexpr std::size_t call_prefix_size = call_magic.size() + 2;                 
 constexpr std::size_t call_field_count = 7;
 constexpr std::size_t call_header_capacity = 128; ///< bytes; enough for a header without lineages and type names
 constexpr std::size_t deadline_field = 13, form_field = 14;
-constexpr std::size_t call_field_count_max = 15; ///< nodes of 0.9 refuse more
+constexpr std::size_t call_field_count_max = 15; ///< nodes of 0.10 refuse more
 
 void write_reference(msgpack_writer& out, const reference& r) {
   if (r)

@@ -50,7 +50,7 @@ set_tests_properties(cluster_engine_commands PROPERTIES LABELS cluster TIMEOUT 1
 # With a program of the previous release, which test/released/build_release.sh builds; skipped without.
 set(HANSE_PREVIOUS_PROGRAM "" CACHE FILEPATH "The program hanse of the previous release, for the test of a rolling upgrade")
 if(NOT HANSE_PREVIOUS_PROGRAM)
-  set(HANSE_PREVIOUS_PROGRAM ${PROJECT_SOURCE_DIR}/.deps/hanse-0.9/hanse)
+  set(HANSE_PREVIOUS_PROGRAM ${PROJECT_SOURCE_DIR}/.deps/hanse-0.10/hanse)
 endif()
 add_test(NAME cluster_upgrade COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/python/run.sh $<TARGET_FILE:hanse_program> ../upgrade.py
   $<TARGET_FILE:hanse_program> ${HANSE_PREVIOUS_PROGRAM})

@@ -116,11 +116,11 @@ class PrivateDomains(Case):
         os.chmod("lab.psk", 0o600)
         self.until(lambda: self.status("ann")["role"] == "member")
 
-    def keeper_reads_large_event(self, program, publisher):
+    def test_a_member_without_the_new_key_reads_the_large_events_of_one_without_the_old(self):
         """The topic's only log replica has the old key alone, and the newcomer the new key alone."""
         self.found_domain(HANSE)
         shutil.copy("lab.psk", "old.psk")
-        self.node_of(program, "keeper")
+        self.node("keeper")
         self.on("keeper", "domain", "join", "lab.json", "--psk-file", "old.psk")
         self.on("keeper", "topic", "create", "--domain", "lab", "--name", "news")
         self.on("keeper", "topic", "keep", "news")
@@ -129,16 +129,10 @@ class PrivateDomains(Case):
         Path("new.psk").write_text(Path("lab.psk").read_text().splitlines()[1])
         self.node("newcomer")
         self.on("newcomer", "domain", "join", "lab.json", "--psk-file", "new.psk")
-        self.until(lambda: "news" in self.on(publisher, "topic", "list"))
-        self.on(publisher, "pub", "news", "--stdin", input=json.dumps(["x" * 300_000]) + "\n")
+        self.until(lambda: "news" in self.on("newcomer", "topic", "list"))
+        self.on("newcomer", "pub", "news", "--stdin", input=json.dumps(["x" * 300_000]) + "\n")
         said = self.call("timeout", "30", HANSE, "--socket", "keeper/data/control.sock", "sub", "news", "--history", "9", "--count", "1", status=None)
         self.assertTrue("x" * 300_000 in said, said[:500])
-
-    def test_a_member_without_the_new_key_reads_the_large_events_of_one_without_the_old(self):
-        self.keeper_reads_large_event(HANSE, publisher="newcomer")
-
-    def test_a_member_of_the_previous_release_without_the_new_key_reads_large_events(self):
-        self.keeper_reads_large_event(PREVIOUS, publisher="gate")
 
     def test_large_events_from_before_and_after_a_new_key_survive_an_upgrade(self):
         def restart(gate, program):

@@ -99,16 +99,15 @@ class Upgrade(Case):
         return sorted(int(part.partition('"')[0]) for part in said.split('"event ')[1:])
 
     def pass_folder(self, giver, taker, text):
-        """A folder needs a client of the node's own release."""
         source, fetched = Path(f"folder {text}"), Path(f"fetched {text}")
         (source / "below").mkdir(parents=True)
         (source / "below/file").write_text(text)
-        for private in source, source / "below":  # release 0.9 keeps only the second mode
+        for private in source, source / "below":
             private.chmod(0o700)
-        folder = self.call(giver.program, "--socket", giver.socket, "put", source, "--replicas", "0").split()[0]
+        folder = self.at(giver, "put", source, "--replicas", "0").split()[0]
 
         def fetch():
-            self.call(taker.program, "--socket", taker.socket, "get", folder, "-o", fetched, status=None)
+            self.call(HANSE, "--socket", taker.socket, "get", folder, "-o", fetched, status=None)
             return fetched.exists() and ((fetched / "below").stat().st_mode & 0o777, (fetched / "below/file").read_text())
 
         self.settles(f"the folder of {giver.name} at {taker.name}", fetch, (0o700, text))
@@ -156,9 +155,6 @@ class Upgrade(Case):
         print(node.name, "runs", program, flush=True)
         node.program = program
         self.begin(node)
-        for other in self.nodes if program == HANSE else []:  # the upgrade step for the members of an open domain
-            if other is not node:
-                self.at(node, "add", other.ticket)
         self.check()
 
     def restore(self, node, backup, own):
@@ -222,12 +218,9 @@ class Upgrade(Case):
         self.do_work()
         self.do_work()
         keeper = draw.choice(self.keepers)
-        program = draw.choice([HANSE, PREVIOUS])
-        said = self.call(program, "--socket", keeper.socket, "node", "backup", "running", status=None)
-        if program == HANSE and keeper.own["contents"]:
-            self.assertIn("lacks the node's stored files", said)
+        self.call(draw.choice([HANSE, PREVIOUS]), "--socket", keeper.socket, "node", "backup", "running")
         self.call(PREVIOUS, "node", "check", "running")
-        own = {**keeper.own, "contents": {}}  # the previous release leaves them out while it runs
+        own = copy.deepcopy(keeper.own)
         for node, mishap in zip(draw.sample(self.nodes, 3), draw.sample(["rollback", "old program", None, None, None], 3)):
             self.upgrade(node, mishap)
         self.end(keeper)

@@ -137,17 +137,17 @@ class WithNode(Case):
         """Lets the peer advertise what a node of Hanse does."""
         protocols = [wire.NODE, ["hanse.monitor", 1, 0], ["hanse.actors", 1, minor]]
         advert = wire.sign_advert(self.peer.key, ["node-advert", 1, self.peer.key.identity, wire.now_ms() + 1000 * minor,
-                                                  [["relay://" + self.ready["identity"], 1]], protocols, "peer"])
+                                                  [], protocols, "peer"])
         self.peer.link.send(wire.ADVERTS, wire.pack([advert]))
 
-    def test_a_node_of_0_7_is_refused_as_too_old_and_one_of_0_9_is_not(self):
+    def test_a_node_of_0_9_is_refused_as_too_old_and_one_of_0_10_is_not(self):
         echo = self.peer.find("e")
-        self.advertise_release(1)
+        self.advertise_release(2)
         self.assertRaisesRegex(wire.Refused, "too old", self.ask, echo, ECHO, ["hi"])
         self.until(lambda: "event=peer_refused" in Path("a/log").read_text())
-        self.assertIn("too old: it runs Hanse 0.7 or earlier", self.while_serving("ping", "peer"))
+        self.assertIn("too old; upgrade it to Hanse 0.10", self.while_serving("ping", "peer"))
         self.assertIn("peers that are too old: peer", self.while_serving("node", "doctor"))
-        self.advertise_release(2)
+        self.advertise_release(10)
         self.assertEqual(self.ask(echo, ECHO, ["hi"]), ["hi"])
         self.assertIn("rtt_us", self.while_serving("--json", "ping", "peer"))
 

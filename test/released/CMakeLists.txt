@@ -1,6 +1,6 @@
 # The data of all releases still opens, and the programs of the last one still work. README.md says how these tests get the releases.
 set(data ${CMAKE_CURRENT_BINARY_DIR}/data)
-set(releases 0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8 0.9)
+set(releases 0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8 0.9 0.10)
 foreach(version IN LISTS releases)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS data-${version}.tar.gz)
   file(ARCHIVE_EXTRACT INPUT ${CMAKE_CURRENT_SOURCE_DIR}/data-${version}.tar.gz DESTINATION ${data}/${version})
@@ -30,5 +30,5 @@ endforeach()
 
 get_filename_component(caf_prefix ${CAF_DIR}/../../.. ABSOLUTE) # <prefix>/lib/cmake/CAF
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/programs.sh ${CMAKE_BINARY_DIR}/package/prefix
-  ${CMAKE_CURRENT_BINARY_DIR}/programs ${caf_prefix} ${CMAKE_CXX_COMPILER})
+  ${CMAKE_CURRENT_BINARY_DIR}/programs ${caf_prefix} ${CMAKE_CXX_COMPILER} ${CMAKE_BINARY_DIR})
 set_tests_properties(released_programs PROPERTIES ${run_as_released} FIXTURES_REQUIRED hanse_installed PROCESSORS 2)

@@ -82,6 +82,14 @@ data_of_0_6_is_whole() {
 }
 [ ! -f scan.event ] || data_of_0_6_is_whole
 
+# Values with a shared signature, a directory's own mode, and a peer that was added.
+if [ -f batch.json ]; then
+  says together on b domain get lab last
+  on b get "$(cat shared.capability)" -o shared/ >/dev/null
+  says 750 stat -c %a shared
+  says '"added": true' on a --json peers
+fi
+
 # A stored message still waits for its cause, and follows it when the cause's sender is back.
 if [ -f bank.engine ]; then
   on a engine import bank.engine >/dev/null

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # What the manual of the last release shows works with today's installation: its examples, templates, snippets, scenarios and
 # commands. upgrade_steps.patch first gives them the changes that CHANGELOG.md asks of users. A file that is the same today is
-# left out, because another test runs it. Usage: programs.sh PREFIX WORK CAF CXX
+# left out, because another test runs it. Usage: programs.sh PREFIX WORK CAF CXX BUILD
 set -euo pipefail
 # shellcheck source=test/released/releases.bash
 . "$(dirname "$0")/releases.bash"
 # shellcheck source=test/cluster/python/python.bash
 . "$repository/test/cluster/python/python.bash"
-prefix=$1 release=$2 caf=$3 cxx=$4
+prefix=$1 release=$2 caf=$3 cxx=$4 build=$5
 export PYTHONPATH=$prefix/lib/python3/dist-packages HANSE_PROGRAM=$prefix/bin/hanse
 rm -rf "$release"
 extract $last_release "$release"
@@ -52,20 +52,19 @@ cmake -B build -G Ninja -DRELEASE=$last_release -DEXAMPLES="${examples[*]}" -DPR
 cmake --build build --parallel "$(nproc)"
 ctest --test-dir build --output-on-failure --no-tests="$([ ${#projects[@]} = 0 ] && echo ignore || echo error)"
 
-"$python" "$released/snippets.py" "$release" "$repository"
+"$python" "$released/snippets.py" "$release" "$repository" "$build"
 
 set -- "$prefix/bin/hanse"
 # shellcheck source=test/cluster/nodes.bash
 . "$repository/test/cluster/nodes.bash"
 
 # Every command has its options. commands.txt lists them as the release's --help did.
-removed=(domain-graph--format domain-upgrade--force) # see CHANGELOG.md
 tar -xf "$released/data-$last_release.tar.gz" commands.txt
 while IFS=: read -r command options; do
   read -ra words <<<"$command"
   help=$("$hanse" "${words[@]}" --help) || fail "the command '$command' is gone"
   for word in "${words[@]}" $options; do
-    grep -qwe "$word" <<<"$help" || [[ " ${removed[*]} " == *" ${command// /-}$word "* ]] || fail "'hanse $command' has lost $word"
+    grep -qwe "$word" <<<"$help" || fail "'hanse $command' has lost $word"
   done
 done <commands.txt
 

@@ -155,7 +155,7 @@ TEST_CASE("a database has the schema of each release from 0.2 on, or a higher ve
   const temporary_directory folder;
   REQUIRE(database::open(folder / "node.db"));
   REQUIRE(block_database::open(folder / "blocks.db"));
-  for (const std::string release : {"0.2", "0.3", "0.4", "0.5", "0.6", "0.7", "0.8"})
+  for (const std::string release : {"0.2", "0.3", "0.4", "0.5", "0.6", "0.7", "0.8", "0.9", "0.10"})
     for (const std::string name : {"node.db", "blocks.db"}) {
       CAPTURE(release);
       CAPTURE(name);

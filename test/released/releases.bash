@@ -3,7 +3,7 @@
 released=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 repository=$(dirname "$(dirname "$released")")
 
-last_release=0.9 # today's nodes and interface are compatible with this release only
+last_release=0.10 # today's nodes and interface are compatible with this release only
 
 commit_of() { # commit_of VERSION
   case $1 in
@@ -16,6 +16,7 @@ commit_of() { # commit_of VERSION
   0.7) echo 0993151a ;;
   0.8) echo 61bc7f65 ;;
   0.9) echo 2f91253b ;;
+  0.10) echo 026fe3b1 ;;
   *) echo "no release has the version $1" >&2 && return 1 ;;
   esac
 }
@@ -31,8 +32,6 @@ extract() {
   mkdir -p "$2"
   git -C "$repository" archive "$commit" "${@:3}" | tar -x -C "$2"
 }
-
-at_least() { [ "${1#0.}" -ge "${2#0.}" ]; } # at_least VERSION OTHER
 
 # write_template FOLDER NAME VERSION FILE… fills in a release's template as `hanse new engine` does. Later files replace earlier ones.
 write_template() {

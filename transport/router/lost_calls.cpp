@@ -8,10 +8,10 @@
 //   is back, and still has the call   goes on waiting
 //   is back, and does not have it     ends, because the call or its answer was lost with the link
 //
-// The node asks to tell the last two apart. Hanse 0.9 cannot be asked, so a call to it waits for its timeout. A durable
-// engine stores the calls that it has skipped, postponed or promised to answer, and answers them after a restart. Its
-// node does not know which calls these are. So a call to it ends only by the last row, and only if there was no
-// restart.
+// The node asks to tell the last two apart. A foreign peer cannot be asked, so a call to it waits for its timeout. A
+// durable engine stores the calls that it has skipped, postponed or promised to answer, and answers them after a
+// restart. Its node does not know which calls these are. So a call to it ends only by the last row, and only if there
+// was no restart.
 //
 // A clean stop must not cost a busy service the calls that are just on their way. So a node that stops tells its
 // peers which of their requests it has read last. Their later copies are unhandled, and go to other members.
@@ -26,7 +26,6 @@ namespace hanse::internal::lost_calls {
 constexpr time_ms lost_link_grace_ms = 5000;
 
 constexpr std::size_t inquired_calls_max = 1024; ///< in one message
-constexpr std::uint16_t first_release_with_notes = 10;
 
 /// The node's own protocols have their own timeouts and repetitions.
 bool is_plain_call(const post& p) {
@@ -66,7 +65,7 @@ static void send_ids(router_parts& r, const identity& peer, std::string_view wor
 
 static bool reads_notes(const router_parts& r, const identity& peer) {
   const auto* advert = r.known.adverts().node(peer);
-  return advert && has_release(advert->value, first_release_with_notes);
+  return advert && has_supported_release(advert->value);
 }
 
 void peer_down(router_parts& r, const identity& peer) {

@@ -7,7 +7,6 @@
 // Unlike a bare advert, a note can never enter the store, from where it would be passed on to everybody.
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/directory.hpp"
-#include "hanse/transport/router/release.hpp"
 
 namespace hanse {
 
@@ -15,7 +14,6 @@ namespace {
 
 constexpr std::string_view member_note_kind = "advert-for-members";
 constexpr std::uint64_t member_note_format = 1;
-constexpr std::uint16_t first_release_with_member_notes = 10; ///< an earlier one would count a note as a bad advert
 
 } // namespace
 
@@ -52,11 +50,8 @@ void directory::pass_to_member(shown_engine& shown, const identity& node) {
     return d.is_private && is_current && !d.distant.empty() && d.contains(scope_.self) && d.contains(host) &&
            d.contains(node) && !std::ranges::binary_search(d.distant, node);
   };
-  const auto* peer = store_.node(node);
   const auto* public_part = store_.engine(shown.advert.engine);
-  if (!peer || !public_part || !std::ranges::any_of(domains_, is_neighbour_in) ||
-      !internal::has_release(peer->value, first_release_with_member_notes))
-    return;
+  if (!public_part || !std::ranges::any_of(domains_, is_neighbour_in)) return;
   shown.passed_to.insert(node);
   scope_.out.adverts.push_back({{public_part->wire, shown.note}, {}, node});
 }

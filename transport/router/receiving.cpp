@@ -515,7 +515,7 @@ static void turn_away(router_parts& r, const inbound& in, const error& why, errc
 }
 
 /// A durable engine makes a dead letter of a message that is refused with `permission_denied`. It repeats the message,
-/// and holds back the later ones, after `table_full`. Releases up to 0.9 do that too, and log the detail of that code.
+/// and holds back the later ones, after `table_full`.
 static void turn_stranger_away(router_parts& r, const inbound& in, const reading& call, const verdict& decided) {
   const auto& m = in.message;
   r.scope.observer.refused_stranger(m.destination, decided.stranger);

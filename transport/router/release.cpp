@@ -4,6 +4,7 @@
 #include "hanse/transport/router/router.hpp"
 
 #include <algorithm>
+#include <format>
 
 namespace hanse::internal {
 
@@ -17,16 +18,16 @@ static bool advert_lists(const node_advert& advert, const protocol_id& wanted, s
   });
 }
 
-bool has_release(const node_advert& advert, std::uint16_t number) {
-  return advert_lists(advert, actors_protocol(), number);
+bool has_supported_release(const node_advert& advert) {
+  return advert_lists(advert, actors_protocol(), oldest_release_number);
 }
 
 expected<unit> check_release(const node_advert& advert) {
   // Every release has listed both protocols. The peers of docs/reference/wire.md do not.
   const bool is_hanse = advert_lists(advert, node_protocol(), 0) && advert_lists(advert, monitor_protocol(), 0);
-  if (!is_hanse || has_release(advert, oldest_release_number)) return ok();
-  return error{errc::unsupported_version, "the node " + to_short_string(advert.node) +
-                                              " is too old: it runs Hanse 0.7 or earlier; upgrade it to 0.9 or later"};
+  if (!is_hanse || has_supported_release(advert)) return ok();
+  return error{errc::unsupported_version, std::format("the node {} is too old; upgrade it to Hanse 0.{} or later",
+                                                      to_short_string(advert.node), oldest_release_number)};
 }
 
 } // namespace hanse::internal

@@ -18,9 +18,6 @@ caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_p
 
 const protocol_id& gap_protocol();
 
-/// The error for a subscription with `checks_callers` set to false.
-error refusal_of_unchecked_events();
-
 /// Errors: those of msgpack_reader.
 expected<topic_gap> read_gap(const envelope& message);
 

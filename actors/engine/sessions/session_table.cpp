@@ -373,9 +373,6 @@ expected<unit> session_table::take_control(const session_ptr& s, const session_f
 
 expected<unit> session_table::take_hello(session& s, const session_frame& frame) {
   HANSE_TRY(const auto hello, decode_session_hello(frame.body.view()));
-  if ((frame.number & reads_homes) == 0 || (frame.number & sends_receipts) == 0)
-    return error{errc::unsupported_version,
-                 "the node " + to_short_string(s.peer) + " is too old: it runs Hanse 0.8; upgrade it to 0.9 or later"};
   s.route.can_change = true;
   if (own_.accepts(hello.proof, s.peer, self_)) s.is_own = true;
   if (s.is_own) router_->known().show_hidden_to(s.peer);

@@ -34,15 +34,6 @@ expected<typename Request::reply> ask_with_stream(const content_client& client, 
 
 } // namespace
 
-/// A node of 0.9 lacks `raw`, and writes the listing of a folder without being asked to.
-expected<content_get_request::reply> content_client::get(content_get_request request, int file) const {
-  const bool is_raw = std::exchange(request.is_raw, false);
-  auto answer = ask(request, file);
-  if (!is_raw) return answer && answer->is_directory ? content_is_folder() : answer;
-  request.is_raw = true;
-  return answer.code() == errc::bad_type ? ask(request, file) : answer;
-}
-
 expected<content_get_request::reply> content_client::get_file(const content_get_request& request,
                                                               const std::filesystem::path& file) const {
   const auto part = temporary_name_beside(file);
@@ -51,7 +42,7 @@ expected<content_get_request::reply> content_client::get_file(const content_get_
     return error{errc::already_exists, file.string() + " already exists"};
   const unique_fd fd{::open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
   if (!fd) return io_failure(file, errno);
-  auto answer = get(request, fd.get());
+  auto answer = ask(request, fd.get());
   if (answer &&
       (::fsync(fd.get()) != 0 || !internal::rename_without_replacing(AT_FDCWD, part.c_str(), AT_FDCWD, file.c_str())))
     answer = io_failure(file, errno);

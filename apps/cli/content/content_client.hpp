@@ -22,9 +22,6 @@ struct content_client {
     return ask_node(socket, request, transfer_silence, cancel, file, on_progress);
   }
 
-  /// Writes content to an open file. Error: `bad_type` for a folder, unless the request is raw.
-  expected<content_get_request::reply> get(content_get_request request, int file) const;
-
   /// Writes a new file under another name until it is whole and durable. Only its owner may read it.
   expected<content_get_request::reply> get_file(const content_get_request& request,
                                                 const std::filesystem::path& file) const;

@@ -201,8 +201,7 @@ void get_directory(command_context& c, const get_options& o, transfer& t) {
 }
 
 void get_and_keep(command_context& c, const get_options& o, transfer& t) {
-  const auto nowhere = open_file("/dev/null", O_WRONLY); // a node of 0.9 needs a descriptor
-  const auto answer = nowhere ? t.client.ask(o.request, nowhere->get()) : nowhere.error();
+  const auto answer = t.client.ask(o.request);
   t.meter.clear();
   if (!answer) return c.fail_to_ask("keep the content", answer.error());
   c.print({{"content", answer->content}, {"domain", to_string(answer->domain)}},
@@ -219,7 +218,7 @@ void get(command_context& c, const get_options& o) {
   std::error_code ignored;
   if (o.output != "-" && !o.request.is_raw && (o.output.ends_with('/') || fs::is_directory(o.output, ignored)))
     return get_directory(c, o, t);
-  const auto answer = o.output == "-" ? t.client.get(o.request, STDOUT_FILENO) : t.client.get_file(o.request, o.output);
+  const auto answer = o.output == "-" ? t.client.ask(o.request, STDOUT_FILENO) : t.client.get_file(o.request, o.output);
   t.meter.clear();
   if (answer.code() == errc::bad_type) {
     if (o.output != "-") return get_directory(c, o, t);

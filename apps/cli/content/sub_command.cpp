@@ -111,10 +111,9 @@ private:
     const std::uint64_t most = is_direct ? events_at_once_max : sub_small_fetch;
     const auto count = static_cast<std::uint32_t>(o_.count == 0 ? most : std::min(left_, most));
     const auto ask = [&] {
-      return session_->ask(topic_events_request{subscription_, count, sub_wait_ms, true, wants_runs_}, sub_timeout);
+      return session_->ask(topic_events_request{subscription_, count, sub_wait_ms, true, true}, sub_timeout);
     };
     auto answer = ask();
-    if (answer.code() == errc::unsupported_version && std::exchange(wants_runs_, false)) answer = ask(); // Hanse 0.9
     const auto code = answer.code(); // a process that was suspended finds its deadline passed
     const bool has_ended = code == errc::not_found || code == errc::link_closed || code == errc::timed_out;
     if (answer || !has_ended || !subscribe()) return answer;
@@ -219,7 +218,6 @@ private:
   std::optional<control_session> session_;
   std::uint64_t subscription_ = 0;
   time_ms began_ms_ = 0;
-  bool wants_runs_ = true;
   bool has_place_ = false; ///< the cursor comes from the file or the node, or has passed an event
   topic_cursor cursor_;
   std::map<std::string, topic_cursor> cursors_of_tag_;

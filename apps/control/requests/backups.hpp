@@ -65,11 +65,11 @@ struct backup_request {
 
   struct reply {
     std::filesystem::path directory = {};
-    std::optional<std::uint64_t> damaged_blocks = {};
+    std::uint64_t damaged_blocks = 0;
 
     void fields(field_list& f) {
       f("directory", directory);
-      f("damaged_blocks", damaged_blocks, "missing if the node leaves out its stored files, as 0.9 does");
+      f("damaged_blocks", damaged_blocks);
     }
   };
 };

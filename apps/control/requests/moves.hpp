@@ -10,7 +10,7 @@ namespace hanse::app {
 struct left_engine : named_engine {
   std::filesystem::path file = {};
   std::optional<nlohmann::json> engine = {}, encrypted = {};
-  std::optional<bool> kept = {}, has_passphrase = {}, repeated = {}, exposes_key = {};
+  std::optional<bool> kept = {}, has_passphrase = {}, repeated = {};
 
   void fields(field_list& f) {
     named_engine::fields(f);
@@ -20,7 +20,6 @@ struct left_engine : named_engine {
     f("kept", kept);
     f("has_passphrase", has_passphrase, "whether the node's own keys are encrypted");
     f("repeated", repeated);
-    f("exposes_key", exposes_key, "only from a node of 0.9");
   }
 };
 

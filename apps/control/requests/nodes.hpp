@@ -42,8 +42,7 @@ struct listed_peer {
   std::string name = {};
   std::vector<std::string> addresses = {};
   std::optional<std::string> address = {}, transport = {}, trouble = {};
-  bool connected = false, relayed = false, permanent = false;
-  std::optional<bool> added = {}, known = {}; ///< a node of 0.9 does not say
+  bool connected = false, relayed = false, permanent = false, added = false, known = false;
   std::uint8_t trust = 0;
   std::int64_t reputation = 0;
   std::optional<std::uint64_t> rtt_us = {}, throughput = {}, measured_ms = {};

@@ -325,12 +325,11 @@ struct subscribe {
   static constexpr const char* kind = "subscribe";
   std::string topic = {}, on_gap = {};
   std::int64_t history = 0;
-  bool checks_callers = true, wait_for_replicas = true;
+  bool wait_for_replicas = true;
 
   void fields(field_list& f) {
     f("topic", topic).required();
     f("history", history);
-    f("checks_callers", checks_callers, "only true");
     f("on_gap", on_gap, "without it, the program gets no gaps");
     f("wait_for_replicas", wait_for_replicas);
   }

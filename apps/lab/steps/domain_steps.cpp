@@ -200,9 +200,7 @@ step_action domain_do(step_reader& r) {
     }
     // A node that has just started writes once others have confirmed its newest block.
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-      auto done = w.nodes.ask(node, request, w.scope);
-      if (done.code() == errc::unsupported_version && request.erase("keep_added") != 0) // a node of 0.9 forgets nobody
-        done = w.nodes.ask(node, request, w.scope);
+      const auto done = w.nodes.ask(node, request, w.scope);
       if (!done && done.code() != errc::timed_out && done.code() != errc::in_doubt) return done.error();
       return done ? "" : to_string(done.error());
     }));

@@ -315,7 +315,7 @@ backup_piece piece_of_records(const std::vector<record>& records, const fs::path
 }
 
 expected<unit> write_backup(const fs::path& folder, const backup_source& source) {
-  std::string origin; // a node of 0.9 names none
+  std::string origin;
   return make_backup(folder, origin, [&](const fs::path& to) -> expected<database> {
     std::optional<database> db;
     content_writer content{to};

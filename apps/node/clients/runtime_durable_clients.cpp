@@ -473,7 +473,6 @@ private:
     HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, step.topic));
     if (step.history < 0 || step.history > std::int64_t{topic_history_max})
       return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
-    if (!step.checks_callers) return internal::refusal_of_unchecked_events();
     changes_[topic].begins =
         subscription_terms{static_cast<std::uint32_t>(step.history), step.on_gap, step.wait_for_replicas};
     return ok();

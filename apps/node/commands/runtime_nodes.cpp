@@ -45,8 +45,7 @@ std::string address_of_link(const peer_info& p) {
   const auto fits = [&p](const weighted_address& a) {
     const auto parsed = parse_transport_address(a.address);
     if (!p.connected || !parsed) return !p.connected;
-    return parsed->scheme != "relay" && // nodes of 0.9 advertise such addresses, and no link uses them
-           (parsed->form == address_form::relayed) == p.load.is_relayed;
+    return (parsed->form == address_form::relayed) == p.load.is_relayed;
   };
   const auto found = std::ranges::find_if(p.addresses, fits);
   return found == p.addresses.end() ? std::string{} : found->address;

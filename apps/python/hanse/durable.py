@@ -222,13 +222,12 @@ class Context:
         """Deletes the dead letter with this number."""
         self._turn().add({"do": "drop_given_up", "number": operator.index(number)})
 
-    def subscribe(self, topic: str | Topic, history: int = 0, *, checks_callers: bool | None = None,
-                  on_gap: str | None = None, wait_for_replicas: bool = True) -> None:
+    def subscribe(self, topic: str | Topic, history: int = 0, *, on_gap: str | None = None, wait_for_replicas: bool = True) -> None:
         """Makes the events of a topic messages of the engine. Call it in the constructor. The first time, the engine gets
         `history` earlier events; later it continues after the last one that it has committed.
 
         An event counts as a call of its publisher, so the engine's rules and the node's bans hold for it. The node logs
-        `event_refused` for an event that they refuse. `checks_callers` cannot be False.
+        `event_refused` for an event that they refuse.
 
         `on_gap` names a method that gets a `Gap` in place of events that the engine will never get. It runs as a turn, and
         takes no caller. Begin its name with "_", so that no message reaches it. `Topic.subscribe` explains `wait_for_replicas`."""
@@ -237,8 +236,6 @@ class Context:
         if on_gap is not None:
             step["on_gap"] = text_of(on_gap, "the name of a method")
             self._gap_methods.add(on_gap)
-        if checks_callers is not None:
-            step["checks_callers"] = bool(checks_callers)
         self._turn().add(step)
 
     def unsubscribe(self, topic: str | Topic) -> None:

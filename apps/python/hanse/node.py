@@ -172,9 +172,7 @@ class Node(Administration):
         private: it gets a generated key, and its `ticket` is a secret invitation that contains the key. With `psk`, a
         pre-shared key such as secrets.token_hex(32), nodes need that key beside the ticket. With `open`, everybody may join.
         Members that have been silent for `remove_silent` seconds are removed. Needs the owner's rights."""
-        options = _options((), psk=psk or None, remove_silent_s=math.ceil(remove_silent) or None)
-        if open or not psk:  # a node of 0.9 refuses the argument, where it would otherwise make an open domain
-            options["open"] = open
+        options = _options((), psk=psk or None, remove_silent_s=math.ceil(remove_silent) or None, open=open or None)
         return Domain(self, await self._link.look("domain_create", name=name, **options))
 
     async def join(self, ticket: str, psk: str | None = None, *, timeout: float = 20.0) -> Domain:
@@ -190,7 +188,7 @@ class Node(Administration):
             try:
                 status["ticket"] = (await self._link.look("domain_invite", domain=status["domain"]))["ticket"]
             except Error as e:
-                if e.code not in ("permission_denied", "unsupported_version"):  # only the owner may invite, and not at a node of 0.9
+                if e.code != "permission_denied":  # only the owner may invite
                     raise
         return Domain(self, status)
 

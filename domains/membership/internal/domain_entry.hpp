@@ -24,7 +24,6 @@ struct domain_node::entry {
   std::string instance;
   std::string key_file;
   psk_list keys;
-  std::set<identity> upgraded_members; ///< known to be newer than 0.9, because verifying an advert is slow
   std::unique_ptr<membership_protocol> membership;
   std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
   bytes roster;                            ///< for the overlay, whenever it starts

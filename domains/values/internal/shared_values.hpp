@@ -66,12 +66,6 @@ public:
   /// The map has changed. `is_own_block`: by this node, which therefore signs for the members that it has silenced.
   void follow_map(bool is_own_block, time_ms now);
 
-  /// The map has a new member, perhaps one that cannot read shared signatures.
-  void note_member(const identity& member, time_ms now);
-
-  /// Whether all members are known to read shared signatures.
-  bool may_share_signatures() const;
-
   /// A new advert has arrived, perhaps before the values that were written under it.
   void doubt(time_ms now);
 
@@ -140,11 +134,7 @@ private:
   void end_fading();
   void check_some(time_ms now);
   void flush_rows(membership_effects& out);
-
-  // value_signatures.cpp
-  member_release release_of(const identity& member) const;
   void sign_drafts();
-  void stop_sharing_signatures(time_ms now);
 
   // value_traffic.cpp
   void send_summary(const identity& to, bool is_reply);
@@ -166,11 +156,9 @@ private:
   const membership_map& map_;
   lace_sync& sync_;
   random_source& random_;
-  release_finder release_of_;
   value_table table_;
   entry_verifier verifier_;
   std::vector<value_draft> drafts_; ///< in the table, and signed by the next flush
-  bool may_have_shared_ = true;     ///< false: nothing has changed since `stop_sharing_signatures`
   bool is_started_ = false;
   value_list restored_;
   std::map<identity, value_list> dormant_; ///< entries that count again if their author regains its right

@@ -59,7 +59,7 @@ struct value_statement {
 enum class entry_signature : std::uint8_t {
   missing, ///< the entry is a draft, which must not leave this node
   own,
-  shared, ///< with the other entries of a batch. Release 0.9 cannot read such an entry.
+  shared, ///< with the other entries of a batch
 };
 
 /// A statement with its signature. Its views point into `wire`.

@@ -21,8 +21,8 @@ inline bool is_early(const value_entry& entry, time_ms now) {
 }
 
 /// Returns the answer to an ask, whose views point into the table. It leaves out the entries that are dated too far
-/// ahead, and adds them to `early`. It also leaves out those that the asker cannot read.
-values_answer answer_ask(const value_table& table, const values_ask& ask, bool reads_shared, value_list& early);
+/// ahead, and adds them to `early`.
+values_answer answer_ask(const value_table& table, const values_ask& ask, value_list& early);
 
 /// One pull from one peer. Not thread-safe.
 class value_pull {

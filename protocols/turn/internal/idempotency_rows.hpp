@@ -4,7 +4,7 @@
 //   row_kind::index, 0xfe, forget_ms, caller, number   [node, object]: whose share it takes, in the order of expiry
 //   row_kind::index, 0xfd, object, 0, caller, number   [], if its request has run at that object
 //   row_kind::index, 0xfb, caller, number              an idempotency_record with the answer, if the first one has
-//                                                      `answer_too_large`; siblings of 0.9 would refuse a larger one
+//                                                      `answer_too_large`
 //
 // Several requests with one key can wait at once, because siblings forward them. So each try of a request looks at the
 // record. Its kind is `ask` until one of them has run.

@@ -9,7 +9,7 @@
 
 namespace hanse::internal {
 
-/// The numbers travel, and 0 and 11 are retired. The greetings and the words about owners or causes are not reliable.
+/// The numbers travel, and the missing ones are retired. Greetings and words about owners or causes are not reliable.
 enum class sibling_message_kind : std::uint8_t {
   welcome = 1,        ///< answers a `hello`: the sender has the change, and these rules
   offer = 2,          ///< the sender has a key that belongs to the receiver; it may bring the idempotency keys of that
@@ -23,16 +23,9 @@ enum class sibling_message_kind : std::uint8_t {
   hello = 10,         ///< the sender has the change and these rules, and asks whether the receiver has the change
   keys = 12,          ///< idempotency keys without an object; only the stored outbox of Hanse 0.7 to 0.9 has it
   owners_wanted = 13, ///< the sender was restored, and may have forgotten the receiver's claims
-  owners = 14,        ///< the answer of Hanse 0.9 to that, which is ignored
-  owners_of_backup = 15, ///< likewise
-  causes_wanted = 16,    ///< from any durable engine: how far are these causes settled? See turn_causes.hpp
-  causes = 17,           ///< answers that
+  causes_wanted = 16, ///< from any durable engine: how far are these causes settled? See turn_causes.hpp
+  causes = 17,        ///< answers that
 };
-
-inline bool is_about_owners(sibling_message_kind word) {
-  return word == sibling_message_kind::owners_wanted || word == sibling_message_kind::owners ||
-         word == sibling_message_kind::owners_of_backup;
-}
 
 inline bool is_about_causes(sibling_message_kind word) {
   return word == sibling_message_kind::causes_wanted || word == sibling_message_kind::causes;
@@ -43,7 +36,7 @@ inline bool is_greeting(sibling_message_kind word) {
 }
 
 inline bool is_reliable(sibling_message_kind word) {
-  return !is_greeting(word) && !is_about_owners(word) && !is_about_causes(word);
+  return !is_greeting(word) && word != sibling_message_kind::owners_wanted && !is_about_causes(word);
 }
 
 struct sibling_message {

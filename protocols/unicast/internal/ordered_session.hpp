@@ -27,7 +27,7 @@ inline constexpr std::size_t session_chunk_size = 256 * 1024; ///< larger: the l
 /// With so many chunks under way, further frames wait and share a chunk. Fewer: they wait for a round trip more often.
 inline constexpr std::size_t session_chunks_under_way_max = 64;
 
-/// Feature flags in the `number` of a hello. A peer that lacks one runs Hanse 0.8, and is refused.
+/// Feature flags in the `number` of a hello. Nodes of 0.10 refuse a hello that lacks one.
 inline constexpr std::uint64_t reads_homes = 1, sends_receipts = 2;
 
 struct session_frame {

@@ -6,7 +6,7 @@
 
 namespace hanse::internal {
 
-/// The protocol of these pieces. Only the engines of programs take it, and none of them in release 0.9.
+/// The protocol of these pieces. Only the engines of programs take it.
 inline const protocol_id& plain_answers_protocol() {
   static const protocol_id p{"hanse.answers", 1, 0};
   return p;

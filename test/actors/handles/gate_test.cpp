@@ -435,13 +435,6 @@ TEST_CASE("gate: the rules hold for events that arrive while the engine is being
   CHECK(*b.seen == journal{"news"});
 }
 
-TEST_CASE("gate: a subscription cannot switch the rules off") {
-  building b;
-  const auto vault = b.at("server", b.spawn("server", b.without("pay")));
-  CHECK(b.news_at("server").subscribe(vault, {.checks_callers = false}).code() == errc::bad_value);
-  CHECK(b.news_at("server").subscribe(vault, {.checks_callers = true}));
-}
-
 TEST_CASE("gate: the events of a banned node reach no subscriber, also through another member") {
   for (const bool is_kept : {false, true}) {
     INFO(is_kept);

@@ -294,7 +294,7 @@ TEST_CASE("a stranger's message looks neither anonymous, nor local, nor like tha
   }
 }
 
-TEST_CASE("a program that connects to a node without the remoting of 0.9 learns that at once") {
+TEST_CASE("a program that connects to a node without hanse::remoting learns that at once") {
   caf::actor_system_config plain_config, config;
   caf::actor_system plain_system{plain_config};
   const auto plain = node::start(plain_system, {.listen = {"tls://127.0.0.1:0"}}).value();

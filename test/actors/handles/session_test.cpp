@@ -312,28 +312,6 @@ TEST_CASE("an exit reason keeps its code if its context is too large") {
   CHECK_FALSE(c.at("a").known.contains("hub"));
 }
 
-TEST_CASE("a session whose hello lacks the feature flags ends with a warning that its node is too old") {
-  std::string warnings;
-  const auto note_warnings = [&warnings](const std::string& name, node_options& options, node_tuning&) {
-    if (name != "hub") return;
-    options.log = log_level::warning;
-    options.sink = [&warnings](log_level, std::string_view, const log_fields& fields) {
-      for (const auto& [key, value] : fields) warnings += value;
-    };
-  };
-  crew c{test::seed(), {.adjust = note_warnings}};
-  c.w.start("old");
-  CHECK(warnings.find("too old") == std::string::npos);
-  internal::ordered_session of_0_8{1, SIZE_MAX};
-  of_0_8.add({.is = internal::session_frame::kind::hello}, {encode(internal::session_hello{})}, c.w.wall_ms());
-  auto chunk = note_to(c.w["old"].id(), c.w["hub"].id(), internal::session_protocol(),
-                       shared_bytes{of_0_8.next_chunk(1).value()});
-  chunk.reliable = true;
-  (void)c.w["old"].send(std::move(chunk));
-  c.w.run_for(3000);
-  CHECK(warnings.find("is too old: it runs Hanse 0.8") != std::string::npos);
-}
-
 TEST_CASE("the setting of own peers refuses what it cannot use, and does not repeat a secret") {
   for (const std::string entry : {"secret:short", "my secret without its prefix", "secret-file:/nowhere"}) {
     const auto parsed = internal::own_system::parse({entry});

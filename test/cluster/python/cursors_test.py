@@ -208,19 +208,16 @@ class Cursors(NodeTest):
         published = []
 
         async def serve(reader, writer):
-            """Takes two events of each batch. It says so in turn as today's node does, and as one of 0.9."""
-            request = json.loads(await reader.readline())
-            if request["command"] == "frames":
-                writer.write(b'{"done": true, "ok": false, "error": {"code": "bad_value"}}\n')
-                return writer.close()
+            """Takes two events of each batch."""
+            await reader.readline()  # the request for frames
+            writer.write(b'{"done": true, "ok": true, "result": {}}\n')
+            request = msgpack.unpackb(await reader.readexactly(int.from_bytes(await reader.readexactly(4))))
             events = request.get("batch") or [request[key] for key in request.keys() & {"msgpack"}]
-            published.extend(msgpack.unpackb(bytes.fromhex(event))[0] for event in events[:2])
+            published.extend(msgpack.unpackb(event)[0] for event in events[:2])
             lines = [{"done": True, "ok": True, "result": {}}]
-            if len(events) > 2 and len(published) % 4:
+            if len(events) > 2:
                 lines = [{"done": False, "published": 2}, {"done": True, "ok": False, "error": {"code": "truncated"}}]
-            elif len(events) > 2:
-                lines[0]["result"] = {"published": 2, "refused": {"code": "queue_full"}}
-            writer.writelines(json.dumps(line).encode() + b"\n" for line in lines)
+            writer.writelines(len(frame).to_bytes(4) + frame for frame in map(msgpack.packb, lines))
             writer.close()
 
         (self.folder / "mock/data").mkdir(parents=True)

@@ -1,42 +1,12 @@
-"""An engine without a rule admits only the nodes that its node knows. Usage: run.sh HANSE known_nodes_test.py PREVIOUS_HANSE"""
+"""An engine without a rule admits only the nodes that its node knows. Usage: run.sh HANSE known_nodes_test.py"""
 
 import asyncio
 import json
-import os
 import secrets
-import subprocess
-import sys
 import unittest
-from pathlib import Path
 
 import hanse
-from kit import PROGRAM, PUBLIC, NodeTest, wait_for
-
-PREVIOUS = sys.argv.pop(1)
-ROOT = Path(__file__).resolve().parents[3]
-
-# A program of its own, because a node of the previous release needs that release's package.
-PAYER = """
-import asyncio, hanse, subprocess, sys
-
-class Payer:
-    def __init__(self, context):
-        self.context = context
-
-    def pay(self, caller, payee, entry):
-        self.context.send(payee, "ledger/1.0", "book", entry)
-
-async def main(program, directory, ticket, ledger):
-    async with hanse.start("b", directory=directory, program=program) as node:
-        subprocess.run([program, "--socket", directory + "/data/control.sock", "add", ticket], check=True, stdout=sys.stderr)
-        payer = await node.durable_engine("payer/1.0", name="payer")(Payer)
-        for entry in [*range(20), "x" * 900_000, *range(20, 30)]:
-            await node.remote(payer.identity).pay(ledger, entry)
-        print((await node.status())["ticket"], flush=True)
-        await asyncio.to_thread(input)
-
-asyncio.run(main(*sys.argv[1:]))
-"""
+from kit import PUBLIC, NodeTest, wait_for
 
 
 class Ledger:
@@ -191,27 +161,17 @@ class KnownNodes(NodeTest):
         await self.shell("send", "ledger", "--protocol", "ledger/1.0", "--body", '["book", "from the shell"]', "--expect-reply")
         self.assertEqual([await self.outcome(a, engine) for engine in (real, false)], [["from Python", "from the shell"], []])
 
-    async def check_that_durable_messages_wait(self, program, package):
-        a = await self.start("a")
-        ledger = await self.ledger(a)
-        payer = await asyncio.create_subprocess_exec(
-            sys.executable, "-B", "-c", PAYER, program, self.folder / "b", await self.ticket(a), str(ledger),
-            env={**os.environ, "PYTHONPATH": str(package)}, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.addAsyncCleanup(payer.communicate, b"\n")
-        ticket, entries = (await payer.stdout.readline()).decode().strip(), [*range(20), "x" * 900_000, *range(20, 30)]
+    async def test_durable_messages_wait_in_order_until_their_sender_is_added(self):
+        a, b = await self.start("a"), await self.start("b")
+        ledger, payer = await self.ledger(a), await self.ledger(b, "payer")
+        await b.add(await self.ticket(a))
+        entries = [*range(20), "x" * 900_000, *range(20, 30)]
+        for entry in entries:
+            await b.remote(payer).pay(ledger, entry)
         await wait_for(lambda: "hanse add" in self.log("b") and self.log("a").count("stranger_refused") > 1)
         self.assertEqual(await self.outcome(a, ledger), [])
-        await a.add(ticket)
+        await a.add(await self.ticket(b))
         await self.settles(lambda: self.outcome(a, ledger), entries)
-
-    async def test_durable_messages_wait_in_order_until_their_sender_is_added(self):
-        await self.check_that_durable_messages_wait(PROGRAM, ROOT / "apps/python")
-
-    @unittest.skipUnless(os.path.exists(PREVIOUS), "test/released/build_release.sh builds the program that this needs")
-    async def test_durable_messages_of_the_previous_release_wait_too(self):
-        subprocess.run(["bash", "-c", '. "$0" && extract $last_release "$1" apps/python', ROOT / "test/released/releases.bash", self.folder],
-                       check=True)
-        await self.check_that_durable_messages_wait(PREVIOUS, self.folder / "apps/python")
 
     async def test_a_name_alone_never_means_the_engine_of_a_stranger(self):
         a, b = await self.start("a"), await self.start("b", **PUBLIC)

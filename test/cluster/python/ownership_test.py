@@ -191,10 +191,10 @@ class Rules(Ownership):
                 for handler in (None, "__call__"):
                     self.assertIn(await self.outcome(remote(*words, handler=handler)), ("permission_denied", "unknown"))
 
-    def listener(self, name, heard, **options):
+    def listener(self, name, heard):
         class Listener:
             def __init__(self, context):
-                context.subscribe("news", history=10, **options)
+                context.subscribe("news", history=10)
 
             def pay(self, caller, who):
                 heard.append(who)
@@ -204,22 +204,16 @@ class Rules(Ownership):
         return self.a.durable_engine("payroll/1.0", name=name, handler_callers={"pay": NOBODY})(Listener)
 
     async def test_the_rules_hold_for_events(self):
-        heard, heard_with_option = [], []
+        heard = []
         news = await self.lab.topic("news")
         await news.subscribe()
         await self.listener("usual", heard)
-        await self.listener("checked", heard_with_option, checks_callers=True)
         await news.publish("pay", "own node")
-        await wait_for(lambda: heard and heard_with_option)
+        await wait_for(lambda: heard)
         await self.b.publish("news", "pay", "member")
         await self.b.publish("news", "note", "end")
-        await wait_for(lambda: "end" in heard and "end" in heard_with_option)
-        self.assertEqual([heard, heard_with_option], [["own node", "end"]] * 2)
-
-    async def test_a_subscription_cannot_switch_the_rules_off(self):
-        await self.lab.topic("news")
-        with self.assertRaisesRegex(Exception, "checks_callers cannot be false"):
-            await self.listener("unchecked", [], checks_callers=False)
+        await wait_for(lambda: "end" in heard)
+        self.assertEqual(heard, ["own node", "end"])
 
 
 class Names(Ownership):

@@ -691,9 +691,9 @@ TEST_CASE("turns: a request that 0.6 has promised does not run again after its o
   CHECK_FALSE(b.next());
 }
 
-TEST_CASE("turns: the words of siblings before 0.8 are refused as too old") {
+TEST_CASE("turns: the retired words of siblings are refused as too old") {
   const rig a{1}, b{2};
-  for (const int word : {0, 11}) {
+  for (const int word : {0, 11, 14, 15}) {
     const auto posts = sibling_posts(a.id, b.id, {static_cast<sibling_message_kind>(word)}, 1, {});
     CHECK(read_sibling_part(posts.front().message).code() == errc::unsupported_version);
   }

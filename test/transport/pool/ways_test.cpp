@@ -57,7 +57,7 @@ TEST_CASE("every message uses a link that is up") {
   CHECK(v.by(1, {true, true, security_kind::encrypted}) == "link");
 }
 
-TEST_CASE("the relay:// addresses of a node of 0.9 are ignored, and its other addresses are used") {
+TEST_CASE("a node's addresses with an unknown scheme are ignored, and its other addresses are used") {
   sample_view v;
   v.policy.schemes.insert("circuit");
   v.links.insert(node(2));

@@ -294,9 +294,8 @@ TEST_CASE("after a broken link, a call that was lost ends in doubt, and one that
   CHECK_FALSE(p.a.answers.back().fault);
 }
 
-TEST_CASE("a node of 0.9 is not asked for the calls of a broken link, and its answers still count") {
+TEST_CASE("a foreign peer is not asked for the calls of a broken link, and its answers still count") {
   router_pair p{{}, {"jobs", 1, 0}};
-  p.b.run_release({actors_protocol().name, 1, internal::oldest_release_number});
   p.connect();
   p.a.send(p.b.engine.identity(), false, message_kind::ask);
   p.run();
@@ -1000,15 +999,14 @@ TEST_CASE("a node restores a closed link if it watches engines on the other node
   }
 }
 
-TEST_CASE("a node of 0.7 or earlier is too old, and neither a later node nor a foreign peer is") {
+TEST_CASE("a node of 0.9 or earlier is too old, and neither a later node nor a foreign peer is") {
   const auto code_of = [](std::vector<protocol_id> protocols) {
     return internal::check_release({{}, 1, {}, std::move(protocols), ""}).code();
   };
   const auto &node = node_protocol(), &monitor = monitor_protocol();
   CHECK(code_of({node, monitor}) == errc::unsupported_version);
-  CHECK(code_of({node, monitor, {"hanse.actors", 1, 0}}) == errc::unsupported_version);
-  CHECK(code_of({node, monitor, {"hanse.actors", 1, 1}}) == errc::unsupported_version);
-  CHECK(code_of({node, monitor, {"hanse.actors", 1, 2}}) == errc::none);
+  CHECK(code_of({node, monitor, {"hanse.actors", 1, 2}}) == errc::unsupported_version); // 0.8 and 0.9
+  CHECK(code_of({node, monitor, {"hanse.actors", 1, 10}}) == errc::none);
   CHECK(code_of({node, monitor, internal::release_protocol()}) == errc::none);
   CHECK(code_of({}) == errc::none);
   CHECK(code_of({node, {"hanse.unicast", 1, 0}}) == errc::none);
@@ -1034,7 +1032,7 @@ TEST_CASE("no message passes to or from a peer that is too old, both callers lea
   CHECK(b.deliveries.empty());
 
   nodes.cut();
-  b.run_release({"hanse.actors", 1, 2});
+  b.run_release(internal::release_protocol());
   nodes.connect();
   a.send(b.engine.identity(), false, message_kind::tell, 0, "welcome");
   nodes.pass(5000);
