@@ -87,7 +87,8 @@ class Upgrade(Case):
             self.until(lambda: '"joined": true' in self.at(node, "--json", "topic", "show", "news"))
 
     def ask(self, caller, node, *body):
-        return self.at(caller, "--json", "send", f"{node.name}/counter", "--protocol", "counter/1.0", "--body", json.dumps(body),
+        """Uses the identity, because a node of 0.10 may fail to show the name after two nodes have dialled each other at once."""
+        return self.at(caller, "--json", "send", node.engine, "--protocol", "counter/1.0", "--body", json.dumps(body),
                        "--reliable", "--expect-reply", status=None)
 
     def count(self, caller, node, amount, key="k"):

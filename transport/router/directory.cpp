@@ -403,7 +403,6 @@ std::size_t directory::learn(const std::vector<bytes>& wires, const identity& fr
   }
   const auto count = ingest({wires.front()}, from); // the peer's own advert says how to answer the rest
   note_release(from, wires.front());
-  show_hidden_to(from); // what it can read depends on its release
   flood_->adverts_received(from, true, wires.size() == 1);
   return count + ingest({wires.begin() + 1, wires.end()}, from);
 }

@@ -156,6 +156,8 @@ void link_up(router_parts& r, link_id id, const receiver& link, const link_peer&
     show_adverts(r, r.copies.successors_of(peer), peer, link);
   perform(r, std::move(fx));
   if (r.connections.link_of(peer) == id) {
+    // The peer stays connected when this link replaces another, but the adverts that waited for that link are lost.
+    if (r.known.connected(peer)) r.known.set_connected(peer, true);
     r.known.set_relayed(peer, far.marks.is_relayed);
     const auto* own = r.known.adverts().node(r.self());
     const auto& flood = r.known.flood();

@@ -311,6 +311,25 @@ TEST_CASE("a foreign peer is not asked for the calls of a broken link, and its a
   CHECK_FALSE(p.a.answers.back().fault);
 }
 
+TEST_CASE("a hidden engine is shown again on a link that replaces another, which may have lost it") {
+  directory_options options;
+  options.has_default_rule = true;
+  options.also_knows = [](const identity&) { return true; };
+  router_pair p{options};
+  const auto accept = [](test_node& at, test_node& from, internal::link_marks marks) {
+    at.machine.link_up(*at.machine.accept(), port{&from}, {.node = from.key.identity(), .life = 1, .marks = marks});
+  };
+  accept(p.b, p.a, {.is_relayed = true});
+  p.run();
+  p.linked = true;
+  accept(p.b, p.a, {.takes_over = true});
+  accept(p.a, p.b, {});
+  p.run();
+  const auto* advert = p.a.machine.known().shown_advert(p.b.engine.identity());
+  REQUIRE(advert);
+  CHECK(advert->protocols == std::vector{protocol});
+}
+
 TEST_CASE("a message waits for the advert of its destination for a limited time") {
   router_pair nodes;
   nodes.a.send(nodes.b.engine.identity(), false, message_kind::ask);
