@@ -52,6 +52,7 @@ cmake -B build -G Ninja -DRELEASE=$last_release -DEXAMPLES="${examples[*]}" -DPR
 cmake --build build --parallel "$(nproc)"
 ctest --test-dir build --output-on-failure --no-tests="$([ ${#projects[@]} = 0 ] && echo ignore || echo error)"
 
+write_template desk desk $last_release apps/templates/engine/*.hpp.in # the snippets of first-bug.md include these
 "$python" "$released/snippets.py" "$release" "$repository" "$build"
 
 set -- "$prefix/bin/hanse"

@@ -26,7 +26,7 @@ def run_program(source):
         asyncio.run(asyncio.wait_for(names["main"](), 120))
 
 
-def compiles(path: str, marked: set[str]) -> bool:
+def compiles(path: str, source: str, marked: set[str]) -> bool:
     """The files in `marked` are the release's. The helpers of tests are today's, because they use internal names."""
     command = next(unit["command"] for unit in json.loads((build / "compile_commands.json").read_text())
                    if "/released_test.dir/" in unit["command"])
@@ -35,9 +35,10 @@ def compiles(path: str, marked: set[str]) -> bool:
         for each in marked:
             Path(folder, each).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(release / each, Path(folder, each))
+        Path(folder, path).write_text(source)
         print("compiling:", path, flush=True)
         return subprocess.run([shlex.split(command)[0], "-fsyntax-only", "-w", f"-I{folder}/test", f"-I{(today / path).parent}",
-                               *shlex.split(" ".join(flags)), "-xc++", Path(folder, path)]).returncode == 0
+                               f"-I{release}/desk", *shlex.split(" ".join(flags)), "-xc++", Path(folder, path)]).returncode == 0
 
 
 def homes_of(file):
@@ -57,11 +58,11 @@ for path, name in sorted(marks):
     if snippet.startswith("async def main("):
         run_program(snippet)
     elif re.search(r"\.[ch]pp", path):
-        to_compile.add(path)
+        to_compile.add((path, snippet if path.endswith(".in") else (release / path).read_text()))  # each of these is a whole header
     else:
         changed.append(f"No test runs the snippet '{name}' of {path} as the last release shows it.")
 marked = {path for path, _ in marks}
-changed += [f"{path} of the last release does not compile." for path in sorted(to_compile) if not compiles(path, marked)]
+changed += [f"{path} of the last release does not compile." for path, source in sorted(to_compile) if not compiles(path, source, marked)]
 if changed:
     sys.exit("\n".join(changed) + "\nKeep the snippet in that file, or in released_NAME beside it. If users must change it, say so in CHANGELOG.md and upgrade_steps.patch.")
 print(f"the {len(marks)} snippets still run")
