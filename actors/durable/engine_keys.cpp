@@ -16,18 +16,7 @@ static key_pair key_of_name(const node_core& core, const engine_options& options
                          std::format("{}:{}{}", options.parent_name.size(), options.parent_name, options.name));
 }
 
-/// Refuses to start an engine empty beside the data that it has stored under another key.
-static expected<unit> check_no_data_is_left(const node_core& core, const std::string& name, const identity& engine) {
-  HANSE_TRY(const auto earlier, earlier_identities(core, name, engine));
-  if (earlier.empty()) return ok();
-  return error{errc::already_exists,
-               std::format("the durable engine \"{}\" would start empty, but the node has data of that name under {} "
-                           "other key(s), last as {}; pass that engine's key, or choose another name, or erase the "
-                           "data with erase_engine_data",
-                           name, earlier.size(), to_string(earlier.back()))};
-}
-
-expected<key_pair> key_of_durable(const node_core& core, hosting how, const engine_options& options) {
+expected<key_pair> key_of_durable(const node_core& core, const engine_options& options) {
   auto* const parent = durable_engine::current();
   const bool has_disk = core.durable->has_disk();
   const bool may_lose_data = options.may_lose_data || core.services->is_simulated();
@@ -42,8 +31,7 @@ expected<key_pair> key_of_durable(const node_core& core, hosting how, const engi
   if (parent) return key_of_child_called(*parent, core, options.name);
   if (!has_disk) return new_key(core); // under its last identity, it could handle a message for the second time
   auto key = key_of_name(core, options);
-  // Adverts do not name an engine's parent, so the check would take the children of two parents for one engine.
-  if (how == hosting::waits) HANSE_CHECK(check_no_data_is_left(core, options.name, key.identity()));
+  HANSE_CHECK(check_node_kept_its_key(core, key.identity()));
   return key;
 }
 

@@ -12,7 +12,7 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
 
-#include <ranges>
+#include <format>
 
 // A generation begins at 100. A take-over raises it by at least one more hundred than a move. `rekey` raises that of
 // the new key as a move does, and that of the old key by generations_per_retirement.
@@ -142,21 +142,26 @@ bool internal::count_restore(const node_core& core, const identity& engine) {
   return is_restored;
 }
 
-expected<std::vector<identity>> internal::earlier_identities(const node_core& core, std::string_view name,
-                                                             const identity& engine) {
+expected<unit> internal::check_node_kept_its_key(const node_core& core, const identity& engine) {
+  if (core.durable->has_only_own_data) return ok();
   HANSE_TRY(const auto has_own_data, has_header(core, engine));
-  if (has_own_data) return std::vector<identity>{};
+  if (has_own_data) return ok();
   HANSE_TRY(const auto disk, core.durable->disk());
   HANSE_TRY(const auto stored, engines_with_rows(disk));
-  std::multimap<std::uint64_t, identity> by_version;
   for (const auto& other : stored) {
     if (core.durable->is_open(other)) continue;
     const auto known = adverts_of(core, other); // the damaged advert of another engine must not stop this one
-    if (!known || known->of_newest_copy.name != name) continue;
+    if (!known || !known->last.node || known->last.node == core.services->self) continue;
     HANSE_TRY(const auto has_data, has_header(core, other));
-    if (has_data) by_version.emplace(known->of_newest_copy.version, other);
+    if (has_data)
+      return error{errc::bad_config,
+                   std::format("a durable engine finds its data by its name and its node's key, but the engine {} has "
+                               "stored its data here under the node {}; start the node with that key, or first spawn "
+                               "that engine with its own key, or erase its data with erase_engine_data",
+                               to_string(other), to_string(known->last.node))};
   }
-  return by_version | std::views::values | std::ranges::to<std::vector>();
+  core.durable->has_only_own_data = true;
+  return ok();
 }
 
 void internal::describe_copy(const node_core& core, engine_entry& entry) {

@@ -6,7 +6,7 @@
 namespace hanse::internal {
 
 /// Returns the key in `options`, or else the key that belongs to the engine's name. Errors: `bad_config` (the engine
-/// would lose its data), `already_exists` (the name has data under another key).
-expected<key_pair> key_of_durable(const node_core& core, hosting how, const engine_options& options);
+/// would lose its data), `already_exists` (a parent has several children of that name).
+expected<key_pair> key_of_durable(const node_core& core, const engine_options& options);
 
 } // namespace hanse::internal

@@ -9,10 +9,9 @@ namespace hanse::internal {
 /// Returns whether the node was restored since the engine last ran, and then begins to store that in the engine's data.
 bool count_restore(const node_core& core, const identity& engine);
 
-/// If `engine` has no data, returns the stopped engines of its name that have data here, the last one to run at the
-/// end. It takes their names from their adverts. Errors: `io_error`, `bad_checksum`.
-expected<std::vector<identity>> earlier_identities(const node_core& core, std::string_view name,
-                                                   const identity& engine);
+/// Fails with `bad_config` if `engine` has no data, while a stopped engine has data here from a time when the node had
+/// another key. Errors: also `io_error`, `bad_checksum`.
+expected<unit> check_node_kept_its_key(const node_core& core, const identity& engine);
 
 /// Sets `copy` and `halt` in the entry of a durable engine that is about to be hosted.
 void describe_copy(const node_core& core, engine_entry& entry);

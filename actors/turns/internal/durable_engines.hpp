@@ -32,6 +32,7 @@ public:
   void close_all();
 
   const std::shared_ptr<disk_backlog> backlog;
+  std::atomic<bool> has_only_own_data = false; ///< check_node_kept_its_key has found that, and need not look again
 
 private:
   expected<unit> write_to_memory(const std::vector<record>& records);

@@ -22,7 +22,7 @@ struct real_runs {
 
   /// Deposits 100 in a new run, and returns the balance or the refusal.
   std::string deposit(const std::string& data_dir, const engine_options& options) {
-    const auto n = node::start(system, {.data_dir = data_dir}).value();
+    const auto n = node::start(system, {.key = node_key, .data_dir = data_dir}).value();
     const auto made = n->spawn_engine<account_actor, bank_account>(options);
     if (!made) return to_string(made.error());
     caf::scoped_actor self{system};
@@ -39,6 +39,7 @@ struct real_runs {
   caf::actor_system_config config;
   caf::actor_system system{config};
   system_random random;
+  std::optional<key_pair> node_key;
 };
 
 expected<identity> spawn_noter(auto& spawner, engine_options options) {
@@ -117,21 +118,29 @@ TEST_CASE("a durable engine finds its data by its name or its key, and may lose 
   CHECK(mentions(runs.deposit("", keyed), "its node has no disk"));
 }
 
-TEST_CASE("a durable engine does not start empty beside the data that its name has under another key") {
+TEST_CASE("a durable engine does not start empty because its node has got another key") {
   real_runs runs;
   const auto& disk = runs.folder;
-  const auto forgotten = key_pair::generate(runs.random);
-  CHECK(runs.deposit(disk, {.name = "savings", .key = forgotten}) == "100");
-  CHECK(mentions(runs.deposit(disk, {.name = "savings"}), "last as " + to_string(forgotten.identity())));
+  CHECK(runs.deposit(disk, {.name = "savings"}) == "100");
+  runs.node_key = key_pair::generate(runs.random);
+  CHECK(mentions(runs.deposit(disk, {.name = "savings"}), "start the node with that key"));
+  runs.node_key.reset();
+  CHECK(runs.deposit(disk, {.name = "savings"}) == "200");
+}
 
+TEST_CASE("the data of an engine whose key is forgotten stays, and can be copied to another key") {
+  real_runs runs;
+  const auto& disk = runs.folder;
+  CHECK(runs.deposit(disk, {.name = "savings", .key = key_pair::generate(runs.random)}) == "100");
   const auto key = key_pair::generate(runs.random);
   {
     const auto n = node::start(runs.system, {.data_dir = disk}).value();
-    auto rows = read_engine_data(*n, forgotten.identity(), {}, SIZE_MAX).value();
-    REQUIRE(write_engine_data(*n, key.identity(), std::move(rows)));
-    REQUIRE(erase_engine_data(*n, forgotten.identity()));
+    REQUIRE(spawn_savings(*n));
+    const auto stored = stored_engines(*n).value();
+    const auto forgotten = std::ranges::find(stored, false, &stored_engine::is_running);
+    REQUIRE(forgotten != stored.end());
+    REQUIRE(write_engine_data(*n, key.identity(), read_engine_data(*n, forgotten->id, {}, SIZE_MAX).value()));
   }
-  CHECK(runs.deposit(disk, {.name = "savings"}) == "100");
   CHECK(runs.deposit(disk, {.name = "savings", .key = key}) == "200");
 }
 
@@ -140,6 +149,7 @@ TEST_CASE("a name stands for one durable engine of a node, whose identity no rel
   w.start("a", {}, {.key = key_pair::from_seed(std::array<std::byte, 32>{})});
   w.start("b");
   const auto savings = spawn_savings(w["a"]).value().id;
+  CHECK(to_string(savings) == "hk1cjy4f7m5tapkztjpflwz9gfdwxdum9x64rpelmafzcr7xcgztf5q596q3d");
   CHECK(spawn_savings(w["a"]).code() == errc::already_exists);
   CHECK(spawn_savings(w["b"]).value().id != savings);
 }
