@@ -326,7 +326,8 @@ TEST_CASE("signed: between real nodes, an answer is bound to its question, and a
   node_fixture f;
   const auto here = f.start("mem://here"), there = f.start("mem://there");
   for (std::uint64_t n = 1; n <= 3; ++n)
-    REQUIRE(there->spawn_engine<voter_actor, ballots::voter>({.key = key_of(n)}, first_four(), std::string{"good"}));
+    REQUIRE(there->spawn_engine<voter_actor, ballots::voter>({.key = key_of(n), .may_lose_data = true}, first_four(),
+                                                             std::string{"good"}));
   REQUIRE(here->add(there->ticket()));
   const auto agreed = here->certify<std::string, voter_actor>(first_four(), ballots::think_atom_v, "tea");
   REQUIRE_MESSAGE(agreed, to_string(agreed.error()));
