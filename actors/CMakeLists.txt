@@ -12,6 +12,14 @@ if(HANSE_TYPE_ID_START)
   target_compile_definitions(hanse_actors PUBLIC HANSE_TYPE_ID_START=${HANSE_TYPE_ID_START})
 endif()
 
+# hanse::reflection lets GCC find the fields and methods of a program's classes. It has no code, so plug-ins can link it.
+add_library(hanse_reflection INTERFACE)
+add_library(hanse::reflection ALIAS hanse_reflection)
+set_target_properties(hanse_reflection PROPERTIES EXPORT_NAME reflection)
+target_compile_features(hanse_reflection INTERFACE cxx_std_26)
+target_compile_options(hanse_reflection INTERFACE -freflection)
+target_compile_definitions(hanse_reflection INTERFACE HANSE_REFLECTION)
+
 # build_stamp.hpp: what a plug-in must have in common with the program that loads it.
 file(GLOB_RECURSE hanse_public_headers RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS
   ${PROJECT_SOURCE_DIR}/crypto/*.hpp ${PROJECT_SOURCE_DIR}/protocols/*.hpp ${PROJECT_SOURCE_DIR}/transport/*.hpp

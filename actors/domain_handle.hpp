@@ -96,7 +96,8 @@ public:
   // --- topics ---
 
   /// Returns the topic with this name. It is the same at all members, and none has to create it. Its events are the
-  /// messages of `Interface`, a caf::typed_actor. If the name is no plain text of 1 to 64 bytes, its operations fail.
+  /// calls of `Interface`, a class or a caf::typed_actor. Its operations fail unless the name is plain text of 1 to 64
+  /// bytes.
   template <class Interface>
   basic_topic<Interface, Mode> topic(const std::string& name) const {
     return {internal::open_topic(*state_, name), mode_};

@@ -1,5 +1,5 @@
-// Durable engines: state, timers and reliable messages that survive a crash. An engine is durable if the constructor of
-// its state takes a durable_context. docs/guide/durable.md explains it.
+// Durable engines: state, timers and reliable messages that survive a crash. An engine is durable if its constructor
+// takes a durable_context. docs/guide/durable.md explains it.
 //
 // Each run of a handler is a turn. Its writes, timers, messages and answer commit together, or not at all. Nothing that
 // it sends through Hanse's handles leaves before the commit. If it throws, the turn is undone, and the engine's state
@@ -28,7 +28,7 @@ std::string numbered_key(std::string_view prefix, std::uint64_t number);
 template <class T>
 class store_scan;
 
-/// The values of one engine, by key. A value is any type with an `inspect`. Use the store in the engine's constructor
+/// The values of one engine, by key. A value is any type that can be sent. Use the store in the engine's constructor
 /// and handlers only. Cheap to copy.
 class engine_store {
 public:
@@ -130,7 +130,7 @@ private:
   engine_store::page page_;
 };
 
-/// The second constructor argument of a durable engine's state.
+/// The context that the constructor of a durable engine takes.
 class durable_context : public engine_context {
 public:
   durable_context(internal::durable_parts parts); // NOLINT: implicit, so that node.hpp needs no durable_context
@@ -142,6 +142,13 @@ public:
   template <class... Ts>
   void set_timer(std::string_view name, std::chrono::milliseconds delay, Ts&&... message) const {
     start_timer(name, delay, caf::make_message(std::forward<Ts>(message)...));
+  }
+
+  /// The same for a class, whose interface has the method: `set_timer<&account::deposit>("interest", 24h, amount)`.
+  template <auto Method, class... Ts>
+    requires internal::takes_arguments<Method, Ts...>
+  void set_timer(std::string_view name, std::chrono::milliseconds delay, Ts&&... arguments) const {
+    start_timer(name, delay, internal::method_at<Method>::message(std::forward<Ts>(arguments)...));
   }
 
   /// The timer does not fire after this, even if it is due already.
@@ -156,6 +163,11 @@ public:
   template <class... Ts>
   void on_given_up(Ts&&... message) const {
     set_notice(caf::make_message(std::forward<Ts>(message)...));
+  }
+  template <auto Method, class... Ts>
+    requires internal::takes_arguments<Method, Ts...>
+  void on_given_up(Ts&&... arguments) const {
+    set_notice(internal::method_at<Method>::message(std::forward<Ts>(arguments)...));
   }
 
   /// Returns the next few given-up messages whose numbers are above `after`, oldest first. Returns none at the end.
@@ -195,9 +207,11 @@ expected<hosted<Interface>> spawn_durable(const std::shared_ptr<node_core>& core
   static_assert((std::is_copy_constructible_v<Args> && ...),
                 "a durable engine is constructed again after a failed turn, so its arguments must be copyable");
   const auto make = [args...](caf::actor_system& system, const durable_context& context) {
-    return spawn_with_state<state_actor<State, turn_actor<typename Interface::impl>>>(system, context, Args(args)...);
+    return spawn_with_state<state_actor<State, turn_actor<typename actor_t<Interface>::impl>>>(system, context,
+                                                                                               Args(args)...);
   };
-  return as_typed<Interface>(host_durable(core, how, restarts, std::move(options), interface_of<Interface>(), make));
+  return as_typed<Interface>(
+      host_durable(core, how, restarts, std::move(options), interface_served<Interface, State>(), make));
 }
 
 } // namespace internal

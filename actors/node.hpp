@@ -15,6 +15,7 @@
 #include "hanse/actors/base/service_actors.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/caf_private/state_actor.hpp"
+#include "hanse/actors/classes/class_state.hpp"
 #include "hanse/actors/domain_options.hpp"
 #include "hanse/actors/engine/deadlines.hpp"
 #include "hanse/actors/engine/event_field.hpp"
@@ -116,7 +117,7 @@ struct engine_news {
 /// An engine that was just hosted.
 template <class Interface>
 struct hosted {
-  Interface handle;
+  handle_t<Interface> handle;
   identity id;
 };
 
@@ -220,7 +221,7 @@ expected<hosted<caf::strong_actor_ptr>> host_plain(const std::shared_ptr<node_co
 template <class Interface>
 expected<hosted<Interface>> as_typed(const expected<hosted<caf::strong_actor_ptr>>& made) {
   if (!made) return made.error();
-  return hosted<Interface>{caf::actor_cast<Interface>(made->handle), made->id};
+  return hosted<Interface>{handle_cast<Interface>(made->handle), made->id};
 }
 
 /// Call it before you spawn an engine's actor, and keep the result until the engine is hosted. Events for the actor
@@ -247,6 +248,9 @@ template <class Self>
 caller_info caller(Self* self) {
   return internal::caller_of(self->current_sender(), caf::actor_cast<caf::strong_actor_ptr>(self));
 }
+
+/// The same for the running handler of a class, also after it has waited. None in a task that the engine has started.
+caller_info caller();
 
 /// Lets an actor use a call that waits. Runs `call` in another thread, then `then` with the result in the actor `self`.
 ///   hanse::in_background(self, [&n] { return n.engines(); }, [this](auto engines) { … });
@@ -276,7 +280,53 @@ void when_sent(Self* self, const Handle& receiver, std::function<void(const caf:
                  caf::actor_cast<caf::strong_actor_ptr>(receiver), std::move(then));
 }
 
-/// The optional second constructor argument of an engine's state: the engine's identity, and handles in its name.
+namespace internal {
+pending<unit> until(progress point, const caf::strong_actor_ptr& receiver);
+} // namespace internal
+
+/// The forms of these three for a task: `co_await hanse::when_sent(handle)`.
+template <class Handle>
+pending<unit> when_handled(const Handle& receiver) {
+  return internal::until(internal::progress::handled, internal::untyped(receiver));
+}
+template <class Handle>
+pending<unit> when_sent(const Handle& receiver) {
+  return internal::until(internal::progress::sent, internal::untyped(receiver));
+}
+template <class Call, class T = internal::value_t<typename internal::result_of<std::invoke_result_t<Call&>>::type>>
+pending<T> in_background(Call call) {
+  const auto later = std::make_shared<typename pending<T>::state>();
+  const auto run = [call = std::move(call)]() mutable -> expected<T> {
+    if constexpr (std::is_void_v<decltype(call())>) {
+      call();
+      return unit{};
+    } else {
+      return call();
+    }
+  };
+  in_background(&internal::running_engine("in_background"), run,
+                [later](expected<T> done) { static_cast<void>(later->finish(std::move(done))); });
+  return pending<T>{later};
+}
+
+#pragma GCC diagnostic push // both compilers accept C++26's reasons for deleted functions
+#pragma GCC diagnostic ignored "-Wc++26-extensions"
+
+/// Declares the forms of a function that make the compiler name a mistake at the line of its caller.
+#define HANSE_REFUSE_MISTAKES_(function, ...)                                                                          \
+  template <class Interface, class State = Interface, class... Args>                                                   \
+    requires(!internal::can_construct<Interface, State, Args...>)                                                      \
+  expected<hosted<Interface>> function(__VA_ARGS__, Args&&...) const = delete (                                        \
+      "no constructor of this class takes these arguments; it may take an engine_context or a durable_context first"); \
+  template <class Interface, class State = Interface, class... Args>                                                   \
+    requires internal::can_construct<Interface, State, Args...> &&                                                     \
+                 (!internal::keeps_turns_whole<Interface, State, Args...>)                                             \
+  expected<hosted<Interface>> function(__VA_ARGS__, Args&&...) const = delete (                                        \
+      "a handler of a durable engine is one turn, and cannot be a coroutine: a crash would lose the rest of it. "      \
+      "Write a workflow (docs/guide/objects.md), or return a hanse::deferred")
+
+/// An engine's identity, its tasks, and handles in its name. The constructor of a class can take it as its first
+/// argument, and that of a typed actor's state as its second.
 class engine_context {
 public:
   engine_context(std::shared_ptr<node_core> core, identity self) : core_(std::move(core)), self_(self) {}
@@ -326,22 +376,40 @@ public:
   pending<certificate<answer_to<Result>>> certify(caf::local_actor* self, const signer_group& group,
                                                   const Ts&... xs) const;
 
+  /// The same for a class: `co_await context.certify<&oracle::price>(group, "tea")`.
+  template <auto Method, class... Ts>
+    requires internal::takes_arguments<Method, Ts...>
+  pending<certificate<answer_to<typename internal::method_at<Method>::result>>> certify(const signer_group& group,
+                                                                                        Ts&&... xs) const;
+
+  /// Starts a task of the engine's own, such as a loop. It runs until it first waits, or begins when the constructor
+  /// has returned. The node logs an error that it returns, and an exception counts like that of a handler. In a durable
+  /// engine, each further step is a turn, and a crash or an undone turn ends the task. Only a class has tasks.
+  template <class T>
+  void start(task<T> work) const {
+    tasks().start(internal::run_alone(std::move(work)));
+  }
+
+  /// Ends the engine after the present handler. Its monitors get the reason.
+  void quit(const error& why = {}) const;
+
+  /// Returns a handle to an engine on any node, which sees this engine as the caller.
   template <class Interface>
-  Interface remote(const identity& destination, const remote_options& options = {}) const {
-    return caf::actor_cast<Interface>(handle_to(interface_of<Interface>(), destination, options));
+  handle_t<Interface> remote(const identity& destination, const remote_options& options = {}) const {
+    return internal::handle_cast<Interface>(handle_to(interface_of<Interface>(), destination, options));
   }
 
   /// Returns a handle to the engine with this name on the same node. An engine of the node's configuration need not
   /// have started yet. Errors: `not_found`, `bad_value` (several engines have this name).
   template <class Interface>
-  expected<Interface> local(const std::string& name, const remote_options& options = {}) const {
+  expected<handle_t<Interface>> local(const std::string& name, const remote_options& options = {}) const {
     HANSE_TRY(const auto engine, local_called(name));
     return remote<Interface>(engine, options);
   }
 
   /// Returns a handle to one of `peers`. In a scenario, their names are those of their nodes. Error: `not_found`.
   template <class Interface>
-  expected<Interface> peer(const std::string& name, const remote_options& options = {}) const {
+  expected<handle_t<Interface>> peer(const std::string& name, const remote_options& options = {}) const {
     HANSE_TRY(const auto engine, peer_called(name));
     return remote<Interface>(engine, options);
   }
@@ -354,12 +422,14 @@ public:
 
   /// Like node::spawn_engine, but returns at once, because actors must not wait. Other nodes hear of the new engine a
   /// little later. It inherits those rules of this engine that `options` does not set. Errors: `bad_config`.
-  template <class Interface, class State, class... Args>
+  template <class Interface, class State = Interface, class... Args>
+    requires internal::can_spawn<Interface, State, Args...>
   expected<hosted<Interface>> spawn_engine(engine_options options, Args&&... args) const {
     pass_rules_on(options, interface_of<Interface>());
-    return internal::spawn_engine<Interface, State>(core_, internal::hosting::returns_at_once, std::move(options),
-                                                    std::forward<Args>(args)...);
+    return internal::spawn_engine<Interface, internal::state_t<Interface, State, Args...>>(
+        core_, internal::hosting::returns_at_once, std::move(options), std::forward<Args>(args)...);
   }
+  HANSE_REFUSE_MISTAKES_(spawn_engine, engine_options);
 
   /// Tells `self` which engines that speak `protocol` ("approver/1") run on this node or on connected nodes, now and
   /// after each change, until `self` ends. `domain`: only engines on its members. Errors: `bad_value`.
@@ -377,10 +447,27 @@ public:
   pending<async_domain> join(caf::local_actor* self, const std::string& ticket, const join_options& options = {}) const;
   pending<async_domain> domain(caf::local_actor* self, const std::string& name) const;
 
+  /// The forms of these four for the running engine. If a task that the constructor has started awaits a domain, the
+  /// engine's handlers wait until the node is in that domain.
+  pending<async_domain> create_domain(const std::string& name, const create_options& options = {}) const;
+  pending<async_domain> join(const std::string& ticket, const join_options& options = {}) const;
+  pending<async_domain> domain(const std::string& name) const;
+  expected<unit> discover(std::string_view protocol, std::function<void(const engine_news&)> tell,
+                          const identity& domain = {}) const {
+    return discover(&internal::running_engine("discover"), protocol, std::move(tell), domain);
+  }
+
 private:
   friend class durable_context;
+  friend class internal::task_set;
   struct profile;
 
+  internal::task_set& tasks() const;
+  std::string name_in_log() const;
+  template <class Result>
+  pending<certificate<answer_to<Result>>> certify_message(caf::local_actor* self, const signer_group& group,
+                                                          const engine_interface& interface,
+                                                          caf::message content) const;
   caf::strong_actor_ptr handle_to(const engine_interface& interface, const identity& destination,
                                   const remote_options& options) const;
   expected<key_pair> key() const;
@@ -391,6 +478,7 @@ private:
   std::shared_ptr<node_core> core_;
   identity self_;
   std::shared_ptr<const profile> profile_; ///< null if the context was made without options
+  std::weak_ptr<internal::task_set> tasks_;
   bool is_durable_ = false;
 };
 
@@ -405,7 +493,7 @@ struct durable_parts {
 /// Whether the constructor of `State` takes this context, and then these arguments.
 template <class Interface, class State, class Context, class... Args>
 inline constexpr bool takes_v =
-    std::is_constructible_v<State, typename Interface::template stateful_impl<State>*, Context, Args...>;
+    std::is_constructible_v<State, typename actor_t<Interface>::template stateful_impl<State>*, Context, Args...>;
 
 template <class Interface, class State, class... Args>
 inline constexpr bool is_durable_v =
@@ -467,21 +555,28 @@ public:
   /// Returns the parts behind the handles (node_parts.hpp), and starts them if necessary. Errors: `io_error`.
   expected<node_parts> parts();
 
-  /// Spawns `State` as a typed actor and hosts it. Its constructor takes (pointer self, args…), or (pointer self,
-  /// engine_context, args…). With a durable_context in that place, the engine is durable (durable.hpp).
+  /// Starts an engine: `spawn_engine<stock>(options, args…)`, or `spawn_engine<bank, slow_bank>` for a class that
+  /// implements another's interface. The constructor takes (args…) or (engine_context, args…). With a durable_context
+  /// in that place, the engine is durable (durable.hpp). If `Interface` is a caf::typed_actor, `State` is its state,
+  /// whose constructor takes the actor's pointer first.
   /// Errors: `engine_error` (the constructor threw), `bad_config`, `already_exists`.
-  template <class Interface, class State, class... Args>
+  template <class Interface, class State = Interface, class... Args>
+    requires internal::can_spawn<Interface, State, Args...>
   expected<hosted<Interface>> spawn_engine(engine_options options, Args&&... args) {
-    return internal::spawn_engine<Interface, State>(core_, internal::hosting::waits, std::move(options),
-                                                    std::forward<Args>(args)...);
+    return internal::spawn_engine<Interface, internal::state_t<Interface, State, Args...>>(
+        core_, internal::hosting::waits, std::move(options), std::forward<Args>(args)...);
   }
+  HANSE_REFUSE_MISTAKES_(spawn_engine, engine_options);
 
   /// Like spawn_engine, but starts the engine again when a handler throws, at most `restarts` times. It keeps its
   /// identity, and its arguments are copied. After that it is down, and actors that monitor it get the reason.
-  template <class Interface, class State, class... Args>
+  template <class Interface, class State = Interface, class... Args>
+    requires internal::can_spawn<Interface, State, const Args&...>
   expected<hosted<Interface>> supervise_engine(std::uint32_t restarts, engine_options options, const Args&... args) {
-    return internal::supervise_engine<Interface, State>(core_, restarts, std::move(options), args...);
+    return internal::supervise_engine<Interface, internal::state_t<Interface, State, const Args&...>>(
+        core_, restarts, std::move(options), args...);
   }
+  HANSE_REFUSE_MISTAKES_(supervise_engine, std::uint32_t, engine_options);
 
   /// Makes a running typed actor reachable from other nodes. Returns when it is advertised.
   template <class Interface>
@@ -495,8 +590,9 @@ public:
   /// Returns a typed handle to an engine on any node. `source` is the local engine that sends; none: the node. Never
   /// waits. If the engine does not exist, requests fail. Without options, an engine of this node is reached directly.
   template <class Interface>
-  Interface remote(const identity& destination, const remote_options& options = {}, const identity& source = {}) const {
-    return caf::actor_cast<Interface>(
+  handle_t<Interface> remote(const identity& destination, const remote_options& options = {},
+                             const identity& source = {}) const {
+    return internal::handle_cast<Interface>(
         internal::remote_handle(*core_, interface_of<Interface>(), source ? source : id(), destination, options));
   }
 
@@ -506,7 +602,7 @@ public:
 
   /// Dials the node of such an address. Returns a handle to the engine. Errors: those of parse_engine_address.
   template <class Interface>
-  expected<Interface> connect(std::string_view address, const remote_options& options = {}) const {
+  expected<handle_t<Interface>> connect(std::string_view address, const remote_options& options = {}) const {
     auto engine = internal::dial_engine(*core_, address);
     if (!engine) return engine.error();
     return remote<Interface>(*engine, options);
@@ -516,21 +612,23 @@ public:
   /// <hanse/actors/signed.hpp>. Errors: `threshold_not_met`, which says what the members did instead.
   template <class Result, class Interface, class... Ts>
   expected<certificate<answer_to<Result>>> certify(const signer_group& group, const Ts&... xs);
+  template <auto Method, class... Ts>
+    requires internal::takes_arguments<Method, Ts...>
+  expected<certificate<answer_to<typename internal::method_at<Method>::result>>> certify(const signer_group& group,
+                                                                                         Ts&&... xs);
 
   /// Asks a group, and waits for the answers of as many members as its threshold needs, whether they agree or not. A
   /// handle from `remote` only gives the first answer. Errors: those of the request.
   template <class Result, class Interface, class... Ts>
   expected<std::vector<signed_answer<Result>>> ask_members(const identity& group, const Ts&... xs) {
-    auto answers =
-        internal::ask_group(*core_, group, protocol_of<Interface>::value, encode_body(xs...), ttl_default_ms);
-    if (!answers) return answers.error();
-    std::vector<signed_answer<Result>> result;
-    for (auto& [from, body] : *answers) {
-      auto value = decode_body<Result>(body);
-      if (!value) return value.error();
-      result.push_back({from, std::get<0>(std::move(*value))});
-    }
-    return result;
+    return ask_members_with<Result>(group, interface_of<Interface>().protocol, encode_body(xs...));
+  }
+  template <auto Method, class... Ts>
+    requires internal::takes_arguments<Method, Ts...>
+  auto ask_members(const identity& group, Ts&&... xs) {
+    return ask_members_with<typename internal::method_at<Method>::result>(
+        group, interface_of<internal::owner_of<Method>>().protocol,
+        encode_message(internal::method_at<Method>::message(std::forward<Ts>(xs)...)));
   }
 
   /// Removes an engine from this node. Its actor stops unless the program holds a handle to it. With `moves`, its
@@ -565,18 +663,33 @@ public:
 private:
   explicit node(std::shared_ptr<node_core> core) : core_(std::move(core)) {}
 
+  template <class Result>
+  expected<std::vector<signed_answer<Result>>> ask_members_with(const identity& group, std::string_view protocol,
+                                                                expected<bytes> question) {
+    HANSE_TRY(const auto answers, internal::ask_group(*core_, group, protocol, std::move(question), ttl_default_ms));
+    std::vector<signed_answer<Result>> result;
+    for (const auto& [from, body] : answers) {
+      HANSE_TRY(auto value, decode_body<Result>(body));
+      result.push_back({from, std::get<0>(std::move(value))});
+    }
+    return result;
+  }
+
   std::shared_ptr<node_core> core_;
   std::shared_ptr<internal::part_owner> parts_;
   bool stopped_ = false;
   std::shared_ptr<void> beacon_;
 };
 
+#undef HANSE_REFUSE_MISTAKES_
+#pragma GCC diagnostic pop
+
 namespace internal {
 /// Spawns the actor of a plain engine. A state that takes CAF's `stateful_pointer` needs CAF's own actor.
 template <class Interface, class State, class... Args>
 caf::strong_actor_ptr spawn_plain_actor(caf::actor_system& system, Args&&... args) {
-  using base = typename Interface::impl;
-  using cafs = typename Interface::template stateful_impl<State>;
+  using base = typename actor_t<Interface>::impl;
+  using cafs = typename actor_t<Interface>::template stateful_impl<State>;
   constexpr bool needs_cafs =
       !std::is_constructible_v<State, base*, Args&&...> && std::is_constructible_v<State, cafs*, Args&&...>;
   using impl = sliced_actor<std::conditional_t<needs_cafs, cafs, state_actor<State, base>>>;
@@ -605,7 +718,8 @@ expected<hosted<Interface>> internal::spawn_engine(const std::shared_ptr<node_co
     const auto make_once = [&](const std::shared_ptr<node_core>& at, const engine_options& complete) {
       return spawn_state<Interface, State>(at, complete, std::forward<Args>(args)...);
     };
-    return as_typed<Interface>(host_plain(core, how, 0, std::move(options), interface_of<Interface>(), make_once));
+    return as_typed<Interface>(
+        host_plain(core, how, 0, std::move(options), interface_served<Interface, State>(), make_once));
   }
 }
 
@@ -620,7 +734,7 @@ expected<hosted<Interface>> internal::supervise_engine(const std::shared_ptr<nod
       return spawn_state<Interface, State>(at, complete, args...);
     };
     return as_typed<Interface>(
-        host_plain(core, hosting::waits, restarts, std::move(options), interface_of<Interface>(), make));
+        host_plain(core, hosting::waits, restarts, std::move(options), interface_served<Interface, State>(), make));
   }
 }
 

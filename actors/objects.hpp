@@ -10,7 +10,7 @@
 namespace hanse {
 
 /// The right to answer a caller once, in any later turn of the engine. Keep it in the state of the object. If the
-/// object is done first, the caller gets `in_doubt`.
+/// object is done first, the caller gets `in_doubt`. A method of a class that answers later names it as its result.
 template <class... Results>
 class promise {
 public:
@@ -19,7 +19,9 @@ public:
   /// Whether a caller waits. If none does, as for a one-way message or after `send`, answering does nothing.
   explicit operator bool() const noexcept { return stored_.number != 0; }
 
-  void send(const Results&... results) { stored_.send(encode_body(results...), caf::make_type_id_list<Results...>()); }
+  void send(const Results&... results) {
+    stored_.send(encode_body(results...), caf::make_type_id_list<internal::named_t<Results>...>());
+  }
   void fail(const error& why) { stored_.fail(why); }
   void fail(const std::same_as<caf::error> auto& why) { stored_.fail_in_caf(why); }
 
@@ -50,6 +52,12 @@ public:
     begin(internal::own_call_of<Atom, internal::sent_t<Ts>...>(arguments...));
   }
 
+  /// The same for a class, which lists the method in HANSE_CONTINUATIONS: `then<&orders::settle>()`.
+  template <auto Method, class... Ts>
+  void then(const Ts&... arguments) && {
+    begin(internal::own_call_to<Method>(std::index_sequence_for<Ts...>{}, arguments...));
+  }
+
 private:
   template <class State>
   friend class object;
@@ -65,9 +73,9 @@ private:
 };
 
 /// The first argument of an object's handlers. It is valid until the handler returns. The `State` of a new object is
-/// default-constructed. It needs an `inspect`, and is stored when a handler has changed it. Stored fields that it
-/// does not know are kept. If it has a function `static State upgrade_stored(Earlier)`, that gets each stored state
-/// which the type cannot read whole.
+/// default-constructed. It is any type that can be sent, and is stored when a handler has changed it. Stored fields
+/// that it does not know are kept. If it has a function `static State upgrade_stored(Earlier)`, that gets each stored
+/// state which the type cannot read whole.
 template <class State>
 class object {
 public:
@@ -93,13 +101,17 @@ public:
   /// Takes the right to answer the message. What the handler returns now is ignored.
   template <class... Results>
   [[nodiscard]] promise<Results...> answer_later() {
-    return promise<Results...>{turn_.promise(caf::make_type_id_list<Results...>())};
+    return promise<Results...>{turn_.promise(caf::make_type_id_list<internal::named_t<Results>...>())};
   }
 
   /// Sends the object this message, without its key, once after `delay`. Replaces the timer of the same name.
   template <class Atom, class... Ts>
   void set_timer(std::string_view name, std::chrono::milliseconds delay, Atom, const Ts&... arguments) {
     turn_.set_timer(name, delay, internal::own_call_of<Atom, internal::sent_t<Ts>...>(arguments...));
+  }
+  template <auto Method, class... Ts>
+  void set_timer(std::string_view name, std::chrono::milliseconds delay, const Ts&... arguments) {
+    turn_.set_timer(name, delay, internal::own_call_to<Method>(std::index_sequence_for<Ts...>{}, arguments...));
   }
   void cancel_timer(std::string_view name) { turn_.cancel_timer(name); }
 
@@ -117,11 +129,27 @@ public:
     return one;
   }
 
+  /// The same for a method of an interface: `ask<&supply::take>(stock, "tea", 1)`.
+  template <auto Method, class... Ts>
+    requires internal::takes_arguments<Method, const Ts&...>
+  conversation ask(const identity& engine, const Ts&... arguments) {
+    conversation one{turn_};
+    one.add(engine, interface_of<internal::owner_of<Method>>(), internal::method_at<Method>::message(arguments...));
+    return one;
+  }
+
   /// Prepares the same request to each engine in a list of identities, or in a map such as `context.peers()`.
   template <class Interface, class Engines, class... Ts>
   conversation ask_each(const Engines& engines, const Ts&... message) {
     conversation each{turn_};
     for (const auto& engine : engines) each.add(ask<Interface>(internal::identity_in(engine), message...));
+    return each;
+  }
+  template <auto Method, class Engines, class... Ts>
+    requires internal::takes_arguments<Method, const Ts&...>
+  conversation ask_each(const Engines& engines, const Ts&... arguments) {
+    conversation each{turn_};
+    for (const auto& engine : engines) each.add(ask<Method>(internal::identity_in(engine), arguments...));
     return each;
   }
 

@@ -7,18 +7,35 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 
 namespace hanse {
 
-/// The result of an operation that an actor has begun. The operation goes on whether or not the actor calls `then`.
+/// The result of an operation that an actor has begun. A task awaits it with `co_await`, which returns an
+/// `expected<T>`. The operation goes on whether or not anybody waits for it.
 template <class T>
 class pending {
 public:
-  struct handlers {
+  struct state {
+    /// Passes the result on, or keeps it for a later `co_await`. Returns an error that nobody has taken. Call it in the
+    /// actor.
+    expected<unit> finish(expected<T> done) {
+      if (done && on_value) {
+        on_value(*std::move(done));
+      } else if (!done && on_error) {
+        on_error(done.error());
+      } else if (!result.emplace(std::move(done))) {
+        return result->error();
+      }
+      return ok();
+    }
+
     std::function<void(T)> on_value;
     std::function<void(const error&)> on_error;
+    std::optional<expected<T>> result;
+    bool is_awaited = false; ///< by a task
   };
-  explicit pending(std::shared_ptr<handlers> later) : later_(std::move(later)) {}
+  explicit pending(std::shared_ptr<state> later) : later_(std::move(later)) {}
 
   /// Calls one of the two functions later in the actor, like a message handler. Call it before the present handler
   /// returns. `on_value` takes no argument if T is `unit`. Without `on_error`, the node logs the error as a warning.
@@ -31,8 +48,10 @@ public:
     later_->on_error = std::move(on_error);
   }
 
+  std::shared_ptr<state> release() && { return std::move(later_); }
+
 private:
-  std::shared_ptr<handlers> later_;
+  std::shared_ptr<state> later_;
 };
 
 /// Operations wait for their result. In an actor, they fail with `permission_denied`.

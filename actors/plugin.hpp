@@ -1,5 +1,5 @@
 // Include this in one file of a plug-in (a shared object with engines, transports, policies or protocols), and
-// write HANSE_PLUGIN there. plugin_loader.hpp loads plug-ins. docs/guide/plugins.md explains both.
+// write HANSE_ENGINES or HANSE_PLUGIN there. plugin_loader.hpp loads plug-ins. docs/guide/plugins.md explains both.
 #pragma once
 
 #include "hanse/actors/engine/engine_registry.hpp"
@@ -40,7 +40,7 @@ struct plugin_entry {
 template <class... Blocks>
 struct type_ids {};
 
-/// For a plug-in without own message types: HANSE_PLUGIN(hanse::no_type_ids, …).
+/// For a plug-in without a block of type ids: HANSE_PLUGIN(hanse::no_type_ids, …).
 using no_type_ids = type_ids<>;
 
 template <class... Blocks>
@@ -51,6 +51,15 @@ constexpr std::array<plugin_type_block, sizeof...(Blocks)> plugin_type_blocks(ty
 template <class Block>
 constexpr auto plugin_type_blocks(Block) {
   return plugin_type_blocks(type_ids<Block>{});
+}
+
+/// Adds each class under the name of its protocol, as "raft" for "raft/1.0".
+template <class... Classes>
+expected<unit> add_engines(engine_registry& registry) {
+  const auto type_of = [](std::string_view protocol) { return std::string{protocol.substr(0, protocol.find('/'))}; };
+  auto added = ok();
+  static_cast<void>(((added = registry.add<Classes>(type_of(interface_of<Classes>().protocol))) && ...));
+  return added;
 }
 
 } // namespace hanse
@@ -103,3 +112,6 @@ constexpr auto plugin_type_blocks(Block) {
         return (__VA_ARGS__)(hanse_registry);                                                                          \
       }};                                                                                                              \
   }
+
+/// Makes a shared object a plug-in that has these classes: `HANSE_ENGINES(raft::server)`. Use it like HANSE_PLUGIN.
+#define HANSE_ENGINES(...) HANSE_PLUGIN(hanse::no_type_ids, hanse::add_engines<__VA_ARGS__>)

@@ -23,8 +23,8 @@ struct signing_error : std::runtime_error {
   error why;
 };
 
-/// The name of T that signatures are bound to: `T::signed_as` if it has that member, else its name in its block of type
-/// ids. Give a type `static constexpr auto signed_as = "vote"` if its signatures must outlive its name in C++.
+/// The name of T that signatures are bound to: `T::signed_as` if it has that member, else its name with its
+/// namespaces. Give a type `static constexpr auto signed_as = "vote"` if its signatures must outlive its name in C++.
 template <class T>
 std::string signed_name() {
   if constexpr (requires { T::signed_as(); }) {
@@ -32,8 +32,8 @@ std::string signed_name() {
   } else if constexpr (requires { T::signed_as; }) {
     return std::string{T::signed_as};
   } else {
-    static_assert(caf::has_type_id_v<T>, "a signature is bound to the name of the value's type: add the type to a "
-                                         "CAF_BEGIN_TYPE_ID_BLOCK, or give it `static constexpr auto signed_as`");
+    static_assert(caf::has_type_id_v<T>, "a signature is bound to the name of the value's type: give the type "
+                                         "HANSE_FIELDS or a type id, or `static constexpr auto signed_as`");
     return std::string{compat::type_name<T>()};
   }
 }
@@ -362,7 +362,15 @@ struct answer_to {
   /// Whether the question was this message.
   template <class Interface, class... Ts>
   bool answers(const Ts&... xs) const {
-    const auto body = internal::question_of(caf::make_message(xs...), handlers_of<Interface>());
+    return is_question(internal::question_of(caf::make_message(xs...), handlers_of<Interface>()));
+  }
+  template <auto Method, class... Ts>
+    requires internal::takes_arguments<Method, Ts...>
+  bool answers(Ts&&... xs) const {
+    return is_question(internal::question_of(internal::method_at<Method>::message(std::forward<Ts>(xs)...),
+                                             handlers_of<internal::owner_of<Method>>()));
+  }
+  bool is_question(const expected<bytes>& body) const {
     return body && equal(*body, std::as_bytes(std::span{question}));
   }
 
@@ -390,27 +398,48 @@ expected<T> engine_context::open(const sealed<T>& box, std::string_view context)
   return hanse::open(own, box, context);
 }
 
+template <class Result>
+pending<certificate<answer_to<Result>>>
+engine_context::certify_message(caf::local_actor* self, const signer_group& group, const engine_interface& interface,
+                                caf::message content) const {
+  using result = certificate<answer_to<Result>>;
+  const auto later = std::make_shared<typename pending<result>::state>();
+  internal::certify_in(
+      core_, {self_, group, interface, std::move(content)}, caf::actor_cast<caf::strong_actor_ptr>(self),
+      [later](const expected<evidence>& proof) { return later->finish(proof ? result::from(*proof) : proof.error()); });
+  return pending<result>{later};
+}
+
 template <class Result, class Interface, class... Ts>
 pending<certificate<answer_to<Result>>> engine_context::certify(caf::local_actor* self, const signer_group& group,
                                                                 const Ts&... xs) const {
-  using result = certificate<answer_to<Result>>;
-  const auto later = std::make_shared<typename pending<result>::handlers>();
-  const auto then = [later](const expected<evidence>& proof) -> expected<unit> {
-    auto done = proof ? result::from(*proof) : proof.error();
-    if (done && later->on_value) later->on_value(*done);
-    if (!done && !later->on_error) return done.error();
-    if (!done) later->on_error(done.error());
-    return ok();
-  };
-  internal::certify_in(core_, {self_, group, interface_of<Interface>(), caf::make_message(xs...)},
-                       caf::actor_cast<caf::strong_actor_ptr>(self), then);
-  return pending<result>{later};
+  return certify_message<Result>(self, group, interface_of<Interface>(), caf::make_message(xs...));
+}
+
+template <auto Method, class... Ts>
+  requires internal::takes_arguments<Method, Ts...>
+pending<certificate<answer_to<typename internal::method_at<Method>::result>>>
+engine_context::certify(const signer_group& group, Ts&&... xs) const {
+  using method = internal::method_at<Method>;
+  return certify_message<typename method::result>(&internal::running_engine("certify"), group,
+                                                  interface_of<internal::owner_of<Method>>(),
+                                                  method::message(std::forward<Ts>(xs)...));
 }
 
 template <class Result, class Interface, class... Ts>
 expected<certificate<answer_to<Result>>> node::certify(const signer_group& group, const Ts&... xs) {
   HANSE_TRY(auto proof, internal::certify(*core_, {id(), group, interface_of<Interface>(), caf::make_message(xs...)}));
   return certificate<answer_to<Result>>::from(std::move(proof));
+}
+
+template <auto Method, class... Ts>
+  requires internal::takes_arguments<Method, Ts...>
+expected<certificate<answer_to<typename internal::method_at<Method>::result>>> node::certify(const signer_group& group,
+                                                                                             Ts&&... xs) {
+  using method = internal::method_at<Method>;
+  HANSE_TRY(auto proof, internal::certify(*core_, {id(), group, interface_of<internal::owner_of<Method>>(),
+                                                   method::message(std::forward<Ts>(xs)...)}));
+  return certificate<answer_to<typename method::result>>::from(std::move(proof));
 }
 
 } // namespace hanse

@@ -82,6 +82,15 @@ template <template <class...> class List, class... Signatures>
 struct event_encoder<List<Signatures...>> : event_encoder<Signatures>... {
   using event_encoder<Signatures>::encode...;
 };
+
+/// Returns a CAF handler that passes the arguments of an interface's only method to a function.
+template <class Function, literal Name, class... Arguments>
+auto as_only_method(caf::scheduled_actor& self, Function take, method_list<stub<method<Name, void, Arguments...>>>) {
+  return [&self, take](atom<Name>, element_t<Arguments>&... xs) mutable {
+    const engine_scope running{self}; // for hanse::caller
+    take(from_element(xs)...);
+  };
+}
 } // namespace internal
 
 /// Use it as `topic_handle<Interface>` or `async_topic<Interface>`. Cheap to copy.
@@ -97,16 +106,36 @@ public:
   /// Errors: `permission_denied`, `too_long`, `queue_full`, `in_doubt`.
   template <class... Args>
   result<unit> publish(const Args&... args) const {
-    using encoder = internal::event_encoder<typename Interface::signatures>;
+    using encoder = internal::event_encoder<typename actor_t<Interface>::signatures>;
     return this->publish_body(encoder::encode(handlers_of<Interface>(), args...));
+  }
+
+  /// The same for a method of a class: `publish<&news::headline>("hello")`.
+  template <auto Method, class... Args>
+    requires std::same_as<internal::owner_of<Method>, Interface> && internal::takes_arguments<Method, Args...>
+  result<unit> publish(Args&&... args) const {
+    const auto event = internal::method_at<Method>::message(std::forward<Args>(args)...);
+    return this->publish_body(internal::for_handler(encode_message(event), event.types(), handlers_of<Interface>()));
   }
 
   /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on. That
   /// takes a second if no other node takes part. hanse::caller names an event's publisher. A durable engine waits
   /// without a timeout.
   /// Errors: `table_full`, `timed_out`.
-  result<subscription> subscribe(const Interface& subscriber, subscribe_options options = {}) const {
-    return this->subscribe_actor(caf::actor_cast<caf::strong_actor_ptr>(subscriber), handlers_of<Interface>(),
+  result<subscription> subscribe(const handle_t<Interface>& subscriber, subscribe_options options = {}) const {
+    return this->subscribe_actor(internal::untyped(subscriber), handlers_of<Interface>(), std::move(options));
+  }
+
+  /// Subscribes the running engine, whose class has the methods of `Interface` among those of its own interface:
+  /// `co_await news.subscribe(*this)`. If such a method waits, the topic's next event waits for it.
+  template <class Class>
+    requires std::same_as<Mode, non_blocking> && internal::class_interface<Interface> &&
+             (!std::convertible_to<Class&, handle_t<Interface>>) && (!std::is_pointer_v<Class>)
+  result<subscription> subscribe(Class&, subscribe_options options = {}) const {
+    if constexpr (requires { Class::protocol; })
+      static_assert(std::convertible_to<actor_t<Class>, actor_t<Interface>>,
+                    "the methods of this class lack one of the topic's, or have it with other parameters");
+    return this->subscribe_actor(internal::running_engine("subscribe").ctrl(), handlers_of<Interface>(),
                                  std::move(options));
   }
 
@@ -114,9 +143,14 @@ public:
   template <class Handler, class = decltype(&Handler::operator())>
   result<subscription> subscribe(Handler handler, subscribe_options options = {}) const {
     static_assert(std::is_same_v<Mode, blocking>, "an actor subscribes itself: subscribe(self)");
-    using behavior = typename Interface::behavior_type;
-    const auto reader = this->system().spawn([handler]() -> behavior { return {handler}; });
-    return subscribe(caf::actor_cast<Interface>(reader), std::move(options));
+    using actor = actor_t<Interface>;
+    const auto reader = this->system().spawn([handler](typename actor::pointer self) -> typename actor::behavior_type {
+      if constexpr (internal::class_interface<Interface>)
+        return {internal::as_only_method(*self, handler, typename internal::methods_of<Interface>::list{})};
+      else
+        return {handler};
+    });
+    return subscribe(caf::actor_cast<actor>(reader), std::move(options));
   }
 };
 

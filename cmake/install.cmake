@@ -109,6 +109,7 @@ endif()
 
 # The layers, and the headers that interface.txt leads to.
 install(TARGETS hanse_sim_core EXPORT hanse_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+install(TARGETS hanse_reflection EXPORT hanse_targets)
 foreach(layer IN LISTS HANSE_INSTALLED_LAYERS)
   install(TARGETS hanse_${layer} EXPORT hanse_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 endforeach()

@@ -15,6 +15,7 @@ namespace {
 constexpr std::size_t actor_traces_max = 1024;
 
 thread_local const trace_scope* innermost_trace_scope = nullptr;
+thread_local const engine_scope* innermost_engine_scope = nullptr;
 
 /// CAF 0.18 runs the steps of a stream between two messages, when the actor's current message has been freed.
 template <class Actor>
@@ -100,6 +101,23 @@ trace_context trace_scope::admit(const caf::mailbox_element& message) const {
 trace_place trace_scope::place_of(const caf::mailbox_element& message) {
   const auto* scope = innermost_trace_scope;
   return scope && scope->may_be_traced() ? scope->admit(message).place : trace_place{};
+}
+
+trace_context trace_scope::current_context() {
+  const auto* scope = innermost_trace_scope;
+  if (!scope || !scope->may_be_traced()) return {};
+  return scope->given_ ? *scope->given_ : scope->running_->current_context();
+}
+
+engine_scope::engine_scope(caf::scheduled_actor& actor, task_run* task, work_list* early_work) noexcept
+    : actor(actor), task(task), early_work_(early_work), outer_(std::exchange(innermost_engine_scope, this)) {}
+
+engine_scope::~engine_scope() {
+  innermost_engine_scope = outer_;
+}
+
+const engine_scope* engine_scope::current() noexcept {
+  return innermost_engine_scope;
 }
 
 } // namespace hanse::internal

@@ -18,7 +18,7 @@ struct {
 
 std::shared_ptr<void> message_hold::begin(caf::local_actor& actor) {
   const auto* scheduled = dynamic_cast<const caf::scheduled_actor*>(&actor);
-  if (scheduled == nullptr || scheduled->has_behavior()) return nullptr;
+  if (scheduled == nullptr || (scheduled->has_behavior() && !is_on(actor))) return nullptr;
   std::unique_lock guard{open_holds.mutex};
   const auto entry = open_holds.actors.insert(&actor);
   guard.unlock();

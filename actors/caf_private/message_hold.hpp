@@ -12,8 +12,8 @@ namespace hanse::internal {
 /// uses only the static functions.
 class message_hold {
 public:
-  /// Holds the messages of an actor back for as long as the result lives. Returns null if the actor has started
-  /// already. Call it in the actor.
+  /// Holds the messages of an actor back for as long as the result lives. Returns null if the actor handles
+  /// messages already. Call it in the actor.
   [[nodiscard]] static std::shared_ptr<void> begin(caf::local_actor& actor);
 
   /// Drops a result of `begin`, and delivers the messages if it was the last one. Call it in the actor.

@@ -8,12 +8,14 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <functional>
 
 namespace hanse::internal {
 
 inline constexpr std::chrono::microseconds worker_slice{500}; ///< longer: each step of a call may wait longer
 inline constexpr std::size_t messages_between_looks_max = 16; ///< at the clock; fewer: short handlers get slower
 
+class task_run;
 struct trace_context;
 struct trace_place;
 
@@ -58,6 +60,9 @@ public:
   /// Puts a message for another node into the trace of this thread, if there is one.
   static trace_place place_of(const caf::mailbox_element& message);
 
+  /// Returns the trace of this thread, which may be none.
+  static trace_context current_context();
+
 private:
   friend class actor_traces;
 
@@ -67,6 +72,36 @@ private:
   actor_traces* running_;
   const trace_context* given_;
   const trace_scope* outer_;
+};
+
+/// While it exists, this thread runs the code of an engine.
+class engine_scope {
+public:
+  using work_list = std::vector<std::move_only_function<void()>>;
+
+  /// `early_work` is for the engine's constructor, which runs before the actor does.
+  explicit engine_scope(caf::scheduled_actor& actor, task_run* task = nullptr,
+                        work_list* early_work = nullptr) noexcept;
+  ~engine_scope();
+  engine_scope(const engine_scope&) = delete;
+  engine_scope& operator=(const engine_scope&) = delete;
+
+  static const engine_scope* current() noexcept; ///< null outside of an engine
+
+  /// Runs `work` now, unless this thread runs a constructor. Then it adds `work` to that engine's early work.
+  template <class Work>
+  static void run_when_started(Work work) {
+    const auto* scope = current();
+    if (!scope || !scope->early_work_) return work();
+    scope->early_work_->emplace_back(std::move(work));
+  }
+
+  caf::scheduled_actor& actor;
+  task_run* const task; ///< null unless a coroutine runs
+
+private:
+  work_list* const early_work_;
+  const engine_scope* const outer_;
 };
 
 template <class Base>
@@ -93,6 +128,7 @@ public:
 
   /// A simulation lets an actor handle one message at a time, so the real clock has no effect there.
   caf::resumable::resume_result resume(compat::host_type* host, std::size_t messages_max) override {
+    const engine_scope engine{*this};
     const trace_scope running{&traces_, nullptr};
     const auto end = std::chrono::steady_clock::now() + worker_slice;
     for (std::size_t step = 1;; step = std::min({2 * step, messages_between_looks_max, messages_max})) {

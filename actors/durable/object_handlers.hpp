@@ -19,7 +19,7 @@ struct outcome_parameter {
 template <class T>
 struct outcome_parameter<expected<T>> {
   static constexpr bool is_one = true, is_list = false;
-  using answer = std::conditional_t<std::is_same_v<T, unit>, caf::unit_t, T>;
+  using answer = std::conditional_t<std::is_same_v<T, unit>, caf::unit_t, named_t<T>>;
 
   static expected<T> read(const std::vector<question_outcome>& outcomes, std::size_t index) {
     const auto& outcome = outcomes[index];
@@ -242,7 +242,7 @@ public:
                                                 List<Signatures...>) {
     static_assert((agrees_with_all<typename form_of<Handlers>::state> && ...),
                   "the objects of one engine have one type of state, because a key names only one object");
-    static_assert(((has_object<Handlers> || is_public<Handlers>)&&...),
+    static_assert(((has_object<Handlers> || is_public<Handlers>) && ...),
                   "a handler without an object fits no message of the interface");
     std::vector<object_handler> own;
     std::apply([&](auto&... handlers) { (add_own(own, std::shared_ptr<Handlers>{all, &handlers}), ...); }, *all);
@@ -256,9 +256,9 @@ private:
   template <class Handler>
   static constexpr bool is_public = form_of<Handler>::template is_in<typename Interface::signatures>;
   template <class State>
-  static constexpr bool agrees_with_all = std::is_void_v<State> ||
-                                          ((!has_object<Handlers> ||
-                                            std::is_same_v<State, typename form_of<Handlers>::state>)&&...);
+  static constexpr bool agrees_with_all =
+      std::is_void_v<State> ||
+      ((!has_object<Handlers> || std::is_same_v<State, typename form_of<Handlers>::state>) && ...);
 
   template <class Signature>
   static constexpr std::size_t index_for() {
@@ -297,7 +297,7 @@ private:
 
   template <template <class...> class List, class... Signatures>
   static bool describe(List<Signatures...>) {
-    const std::array<handler_types, sizeof...(Signatures)> interface { types_of(static_cast<Signatures*>(nullptr))... };
+    const std::array<handler_types, sizeof...(Signatures)> interface{types_of(static_cast<Signatures*>(nullptr))...};
     std::vector<handler_types> continuations;
     (add_if_private<Handlers>(continuations), ...);
     return add_continuations(interface, continuations);

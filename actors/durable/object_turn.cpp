@@ -45,10 +45,15 @@ std::string_view handler_name_in(caf::type_id_list arguments) {
   return internal::short_name(compat::type_name(arguments[0]));
 }
 
+/// A class puts a container into a box, which has another id and the same name.
+bool is_same_type(caf::type_id_t a, caf::type_id_t b) {
+  return a == b || compat::type_name(a) == compat::type_name(b);
+}
+
 bool takes_answers(const internal::object_signature& handler, std::span<const caf::type_id_t> answers) {
   if (!handler.takes_list)
-    return std::equal(answers.begin(), answers.end(), handler.answers.begin(), handler.answers.end());
-  return std::ranges::all_of(answers, [&](caf::type_id_t type) { return type == handler.answers[0]; });
+    return std::equal(answers.begin(), answers.end(), handler.answers.begin(), handler.answers.end(), is_same_type);
+  return std::ranges::all_of(answers, [&](caf::type_id_t type) { return is_same_type(type, handler.answers[0]); });
 }
 
 /// Checks that a handler takes a message of the object to itself, so that a mistake shows in the turn that makes it.
@@ -59,7 +64,8 @@ void check_own_call(const internal::own_call& call, std::span<const caf::type_id
   auto wanted = "object<…>&, " + internal::names_of(call.types, ", ");
   for (const auto type : answers.first(std::min<std::size_t>(answers.size(), 4)))
     wanted += ", expected<" + std::string{type == caf::type_id_v<caf::unit_t> ? "unit" : compat::type_name(type)} + '>';
-  throw store_error{{errc::schema_mismatch, "no handler of object_behavior takes (" + wanted + ')'}};
+  throw store_error{{errc::schema_mismatch,
+                     "no handler of the engine takes (" + wanted + "); a class lists it in HANSE_CONTINUATIONS"}};
 }
 
 time_ms delay_in_ms(std::chrono::milliseconds delay) {
@@ -248,7 +254,7 @@ void object_turn::postpone(bool in_line) {
 }
 
 stored_promise object_turn::promise(caf::type_id_list results) {
-  if (results_ && results_->compare(results) != 0)
+  if (results_ && !std::ranges::equal(*results_, results, is_same_type))
     throw store_error{{errc::schema_mismatch, "the caller expects answer_later<" + names_of(*results_, ", ") + '>'}};
   stored_promise made{key_};
   use_objects([&](turn_objects& objects, const turn_machine& machine) -> expected<unit> {

@@ -1,7 +1,7 @@
 // The part of ../objects.hpp that does not depend on a program's types, and so is compiled only once.
 #pragma once
 
-#include "hanse/actors/engine/interface.hpp"
+#include "hanse/actors/classes/methods.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 namespace hanse::internal {
@@ -39,6 +39,13 @@ own_call own_call_of(const Ts&... arguments) {
   static_assert((caf::has_type_id_v<Atom> && ... && caf::has_type_id_v<Ts>),
                 "a type in this message has no type id: add it to a CAF_BEGIN_TYPE_ID_BLOCK");
   return {ids_of<Atom, Ts...>(), encode_body(arguments...)};
+}
+
+/// The same for a method, whose first parameters after the object take these arguments.
+template <auto Method, std::size_t... Places, class... Ts>
+own_call own_call_to(std::index_sequence<Places...>, const Ts&... arguments) {
+  using parameters = typename function_parts<decltype(Method)>::after_object;
+  return own_call_of<atom<method_name_v<Method>>>(to_element<std::tuple_element_t<Places, parameters>>(arguments)...);
 }
 
 /// What a handler of an object takes after the object.

@@ -160,6 +160,7 @@ private:
     auto* const outer = std::exchange(current(), this);
     try {
       const turn_scope scope{engine_.get()};
+      const engine_scope engine{actor_};
       const trace_scope running{&traces_, nullptr};
       handle();
       driver_.run_planned_actions();
@@ -178,7 +179,7 @@ private:
       if (const auto done = engine_->commit(); !done) failure = done.error();
     if (failure.code != errc::none) undo(failure, may_retry);
     request_ = {};
-    has_skipped_ = is_request_kept_ = false;
+    has_skipped_ = is_request_kept_ = engine_->notes.has_started_task = false;
     // CAF also quits on an error that no handler takes, such as the exception of an engine that this one has called.
     if (driver_.has_quit() && !is_ending_)
       engine_->notes.has_quit = !current_ || !current_->payload.match_elements<caf::error>();
@@ -188,7 +189,7 @@ private:
   }
 
   /// The actor's memory may be ahead of its store now, so the actor ends, and the node spawns another. That is not
-  /// needed after the turn of an object.
+  /// needed after the turn of an object, unless that has started a task.
   void undo(const error& why, bool may_retry) {
     keep_request();
     const bool is_of_object = with_machine(*engine_, [](turn_machine& machine) -> expected<unit> {
@@ -200,7 +201,7 @@ private:
         engine_->state().is_closed ? closed_reason() : caf::make_error(caf::sec::runtime_error, to_string(why));
     if (current_ && current_->mid.is_request() && !current_->mid.is_answered() && !is_request_kept_)
       compat::respond(std::move(current_), caf::strong_actor_ptr{actor_.ctrl()}, caf::make_message(reason), nullptr);
-    if (!is_of_object) end(reason);
+    if (!is_of_object || engine_->notes.has_started_task) end(reason);
   }
 
   /// A timer, a continuation or a gap has no sender, but a handler may ask CAF for one.

@@ -7,17 +7,14 @@ namespace hanse::internal {
 
 pending<unit> order_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
                             const identity& to, const protocol_id& protocol, shared_bytes body) {
-  const auto later = std::make_shared<pending<unit>::handlers>();
+  const auto later = std::make_shared<pending<unit>::state>();
   auto p = note_to({}, to, protocol, std::move(body));
   p.message.kind = message_kind::ask;
   p.reliable = true;
   p.reply_to = make_sink(core.system, [later, self, log = core.services](caf::message& content) {
     const auto report = [later, log, fault = content.get_as<std::vector<answer>>(0).front().fault] {
-      if (!fault && later->on_value) later->on_value({});
-      if (!fault) return;
-      const error why{fault->code, fault->detail};
-      if (later->on_error) return later->on_error(why);
-      log->log(log_level::warning, "operation_failed", {{"reason", to_string(why)}});
+      if (const auto taken = later->finish(fault ? error{fault->code, fault->detail} : ok()); !taken)
+        log->log(log_level::warning, "operation_failed", {{"reason", to_string(taken.error())}});
     };
     self ? run_in(self, report) : report();
   });

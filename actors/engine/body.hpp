@@ -27,6 +27,8 @@ struct handler_types {
   caf::type_id_list results; ///< empty for result<void>
   std::uint64_t name = 0;    ///< internal::handler_name of the arguments
   bool has_lookalike = true; ///< false: no body fits both this handler and another one of its interface
+  bool may_wait = false;     ///< the handler is a method whose work may go on while the engine takes other messages
+  std::string_view parameters = {}; ///< their names after the atom, as in "product, count", if the compiler tells them
 };
 
 /// Encodes the content of a message. `buffer` is reused as memory. Errors: `schema_mismatch` for a type that cannot be
@@ -60,6 +62,14 @@ struct nullable : std::optional<T> {
 };
 
 namespace internal {
+
+/// Returns the name at this place in a list such as "product, count". Returns an empty text beyond the list's end.
+constexpr std::string_view name_at(std::string_view names, std::size_t place) {
+  for (; place > 0; --place) names.remove_prefix(std::min(names.find(','), names.size() - 1) + 1);
+  names = names.substr(0, names.find(','));
+  while (names.starts_with(' ')) names.remove_prefix(1);
+  return names.substr(0, names.find(' '));
+}
 
 /// Says where a stored value has fields that its type does not know. internal/body_loader.hpp finds and keeps them.
 struct skipped_fields {
@@ -231,8 +241,8 @@ struct caf::inspector_access<hanse::unknown_fields> {
 
 /// Writes bytes in one piece. CAF would call a virtual function for each of them.
 template <class Byte>
-requires(hanse::internal::is_byte_v<Byte>) struct caf::inspector_access<std::vector<Byte>>
-    : caf::inspector_access_base<std::vector<Byte>> {
+  requires(hanse::internal::is_byte_v<Byte>)
+struct caf::inspector_access<std::vector<Byte>> : caf::inspector_access_base<std::vector<Byte>> {
   template <class Inspector>
   static bool apply(Inspector& f, std::vector<Byte>& xs) {
     if constexpr (std::is_same_v<Inspector, caf::serializer>) {

@@ -20,7 +20,7 @@ private:
   caf::timespan outer_;
 };
 
-caf::timespan time_left_of(const caf::strong_actor_ptr& self);
+caf::timespan time_left_of(const caf::strong_actor_ptr& sender, caf::message_id request);
 
 } // namespace internal
 
@@ -36,7 +36,11 @@ auto request_within(Self* self, const Handle& receiver, caf::timespan timeout, T
 /// not said. Call it before `make_response_promise`, which takes the request away.
 template <class Self>
 caf::timespan time_left(Self* self) {
-  return internal::time_left_of(caf::actor_cast<caf::strong_actor_ptr>(self));
+  const auto* request = self->current_mailbox_element();
+  return request ? internal::time_left_of(request->sender, request->mid) : caf::timespan{caf::infinite};
 }
+
+/// The same for the running handler of a class, also after it has waited: `call.within(hanse::time_left())`.
+caf::timespan time_left();
 
 } // namespace hanse

@@ -150,8 +150,12 @@ random_source& engine_context::random() const noexcept {
   return core_->services->random();
 }
 
+std::string engine_context::name_in_log() const {
+  return profile_ && !profile_->name.empty() ? profile_->name : to_short_string(self_);
+}
+
 void engine_context::event(std::string name, std::vector<event_field> fields) const {
-  auto engine_name = profile_ && !profile_->name.empty() ? profile_->name : to_short_string(self_);
+  auto engine_name = name_in_log();
   if (durable_engine::current() == nullptr) return report_event(*core_, self_, engine_name, name, fields);
   auto report = [core = std::weak_ptr{core_}, self = self_, event = std::move(name), fields = std::move(fields),
                  engine_name = std::move(engine_name)] {

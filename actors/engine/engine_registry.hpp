@@ -15,8 +15,8 @@ expected<bytes> body_of_json(std::string_view text);
 std::string with_whole_numbers(std::string_view text);
 } // namespace internal
 
-/// Reads a JSON object into a struct by the names in its `inspect`. A key may be missing if its field has a `.fallback`
-/// or is optional. Error: `bad_config`, which names an unknown or missing key.
+/// Reads a JSON object into a struct by the names of its fields. A key may be missing if its field is optional or has a
+/// `.fallback`. Error: `bad_config`, which names an unknown or missing key.
 template <class Parameters>
 expected<Parameters> read_parameters(std::string_view json) {
   HANSE_TRY(const auto body, internal::body_of_json(json));
@@ -40,10 +40,10 @@ public:
   /// Adds an engine type. Errors: `already_exists`, `table_full`.
   expected<unit> add(std::string type, factory make);
 
-  /// Registers `State` under `type`. Its constructor takes (pointer self, engine_context, std::string parameters), or
-  /// only the first of these. An optional `static expected<unit> check(const std::string& parameters)` checks them.
+  /// Registers `State` under `type`. Its constructor is one for node::spawn_engine, and may take a std::string with
+  /// the parameters last. An optional `static expected<unit> check(const std::string& parameters)` checks them.
   /// If `State` has a type `parameters`, the constructor takes that instead of the text; see read_parameters.
-  template <class Interface, class State>
+  template <class Interface, class State = Interface>
   expected<unit> add(std::string type) {
     if (!factories_.contains(type)) interfaces_.emplace(type, interface_of<Interface>());
     return add(std::move(type),
@@ -72,14 +72,19 @@ public:
 
 private:
   template <class Interface, class State, class Parameters>
-  static constexpr bool takes = internal::takes_v<Interface, State, engine_context, Parameters> ||
-                                internal::is_durable_v<Interface, State, Parameters>;
+  static consteval bool takes() {
+    if constexpr (internal::class_interface<Interface>) // a struct must not get the text in a member of its own
+      return internal::constructible_with<State, Parameters> &&
+             !(std::is_aggregate_v<State> && std::is_same_v<Parameters, std::string>);
+    else
+      return internal::takes_v<Interface, State, engine_context, Parameters> ||
+             internal::is_durable_v<Interface, State, Parameters>;
+  }
   template <class Interface, class State>
-  static constexpr bool takes_text = takes<Interface, State, std::string>;
+  static constexpr bool takes_text = takes<Interface, State, std::string>();
   template <class Interface, class State>
-  static constexpr bool takes_typed = !takes_text<Interface, State> && requires {
-    requires takes<Interface, State, typename State::parameters>;
-  };
+  static constexpr bool takes_typed =
+      !takes_text<Interface, State> && requires { requires takes<Interface, State, typename State::parameters>(); };
 
   template <class Interface>
   static expected<identity> id_of(expected<hosted<Interface>> made) {

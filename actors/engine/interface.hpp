@@ -55,9 +55,7 @@ constexpr bool is_protocol_text(std::string_view text) {
 }
 
 template <class Interface>
-inline constexpr bool has_protocol_v = requires {
-  protocol_of<Interface>::value;
-};
+inline constexpr bool has_protocol_v = requires { protocol_of<Interface>::value; };
 
 template <class T>
 inline constexpr bool is_typed_actor_v = false;
@@ -133,7 +131,7 @@ std::span<const error_type> errors_of() {
 
 template <class... Rs, class... As>
 handler_types types_of(caf::result<Rs...> (*)(As...)) {
-  if constexpr (((std::is_same_v<Rs, void> || std::is_same_v<Rs, caf::unit_t>)&&...))
+  if constexpr (((std::is_same_v<Rs, void> || std::is_same_v<Rs, caf::unit_t>) && ...))
     return {ids_of<As...>(), ids_of<>()};
   else
     return {ids_of<As...>(), ids_of<Rs...>()};
@@ -150,7 +148,7 @@ std::array<handler_types, sizeof...(Signatures)> types_of(List<Signatures...>) {
 
 /// The messages of a typed interface.
 template <class Interface>
-std::span<const handler_types> handlers_of() {
+[[gnu::visibility("hidden")]] std::span<const handler_types> handlers_of() {
   static_assert(internal::is_typed_actor_v<Interface>,
                 "an engine is a caf::typed_actor<…>: a caf::actor does not say which messages it takes");
   static_assert(internal::interface_check<Interface>::has_ids);
@@ -179,6 +177,16 @@ namespace internal {
 /// Writes or reads the address of the actor behind a handle. `interface` is null if it has no protocol.
 bool write_handle(caf::serializer& f, const caf::strong_actor_ptr& x, const engine_interface* interface);
 bool read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const engine_interface* interface);
+
+template <class Inspector>
+bool inspect_handle(Inspector& f, caf::strong_actor_ptr& x, const engine_interface* interface) {
+  if constexpr (std::is_same_v<Inspector, caf::serializer>) {
+    if (writer_of(f)) return write_handle(f, x, interface);
+  } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
+    if (reader_of(f)) return read_handle(f, x, interface);
+  }
+  return f.apply(x);
+}
 
 /// Returns the protocol of an interface, then those of the interfaces that it extends, as far as this program has a
 /// HANSE_PROTOCOL for them.
@@ -228,19 +236,10 @@ struct caf::inspector_access<caf::typed_actor<Signatures...>>
 
   template <class Inspector>
   static bool apply(Inspector& f, handle& x) {
-    if constexpr (std::is_same_v<Inspector, caf::serializer>) {
-      if (hanse::internal::writer_of(f))
-        return hanse::internal::write_handle(f, caf::actor_cast<caf::strong_actor_ptr>(x),
-                                             hanse::internal::interface_if_known<handle>());
-    } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
-      if (hanse::internal::reader_of(f)) {
-        caf::strong_actor_ptr read;
-        if (!hanse::internal::read_handle(f, read, hanse::internal::interface_if_known<handle>())) return false;
-        x = caf::actor_cast<handle>(std::move(read));
-        return true;
-      }
-    }
-    return inspect(f, x);
+    auto actor = caf::actor_cast<caf::strong_actor_ptr>(x);
+    if (!hanse::internal::inspect_handle(f, actor, hanse::internal::interface_if_known<handle>())) return false;
+    if constexpr (Inspector::is_loading) x = caf::actor_cast<handle>(std::move(actor));
+    return true;
   }
 };
 
@@ -257,7 +256,5 @@ struct caf::inspector_access<caf::typed_actor<Signatures...>>
   struct [[gnu::visibility("hidden")]] hanse::protocol_of<interface> {                                                 \
     static inline const bool is_known = hanse::internal::make_known<interface>(text);                                  \
     static constexpr std::string_view value = text;                                                                    \
-    static std::span<const hanse::error_type> errors() {                                                               \
-      return hanse::internal::errors_of<__VA_ARGS__>();                                                                \
-    }                                                                                                                  \
+    static std::span<const hanse::error_type> errors() { return hanse::internal::errors_of<__VA_ARGS__>(); }           \
   };

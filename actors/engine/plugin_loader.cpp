@@ -102,7 +102,8 @@ expected<const plugin_entry*> open(const fs::path& file) {
   HANSE_TRY(auto stamp, read_stamp(file));
   HANSE_CHECK(check_plugin_stamp(stamp));
   // RTLD_LOCAL: two plug-ins may use the same names. RTLD_NOW: finds missing symbols now and not later.
-  auto* handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
+  // RTLD_NODELETE: the types of its classes enter CAF's table while it is loaded, even if it is then refused.
+  auto* handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
   if (!handle) {
     const char* why = ::dlerror();
     const std::string cause = why ? why : "unknown";

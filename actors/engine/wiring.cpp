@@ -99,8 +99,14 @@ void when(progress point, const caf::strong_actor_ptr& self, const caf::strong_a
   if (auto* proxy = remote_actor::of(receiver)) return proxy->when(point, self, std::move(done));
   const auto down = caf::make_error(caf::sec::request_receiver_down);
   if (!receiver) return done(down);
-  after_mailbox(
-      receiver, [done, down](bool is_handled) { done(is_handled ? caf::error{} : down); }, nullptr);
+  after_mailbox(receiver, [done, down](bool is_handled) { done(is_handled ? caf::error{} : down); }, nullptr);
+}
+
+pending<unit> until(progress point, const caf::strong_actor_ptr& receiver) {
+  const auto later = std::make_shared<pending<unit>::state>();
+  when(point, running_engine("when_sent or when_handled").ctrl(), receiver,
+       [later](const caf::error& why) { static_cast<void>(later->finish(why ? to_hanse(why) : ok())); });
+  return pending<unit>{later};
 }
 
 } // namespace hanse::internal

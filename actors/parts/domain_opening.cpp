@@ -119,9 +119,8 @@ void enter_and_open(const operation& op, const signed_domain_advert& advert, con
   };
   auto entering = op; // if another operation has begun to join meanwhile, this one waits for the same admission
   entering.fail = [op, open](const error& why) { why == errc::already_exists ? open() : op.fail(why); };
-  op.ask<std::uint64_t>(op.core().router, std::tuple{learn_atom_v, identity{}, std::move(adverts)}, [=](auto) {
-    entering.ask<void>(op.actors().domains, std::tuple{enter_atom_v, wanted}, open);
-  });
+  op.ask<std::uint64_t>(op.core().router, std::tuple{learn_atom_v, identity{}, std::move(adverts)},
+                        [=](auto) { entering.ask<void>(op.actors().domains, std::tuple{enter_atom_v, wanted}, open); });
 }
 
 key_pair owner_key_of(const node_core& core, const std::string& name) {
@@ -277,13 +276,13 @@ private:
     };
   }
 
-  /// Runs in the engine. An engine without a callback for errors expects its domain, so it goes on waiting for it.
+  /// Runs in the engine. A task, or an engine without a callback for errors, expects its domain, and waits for it.
   void finish(expected<async_domain> done) {
-    const bool is_unexpected = !done && !later_->on_error;
+    const bool is_unexpected = !done && (!later_->on_error || (later_->is_awaited && may_wait_));
     const bool waits = is_unexpected && later_->on_value && std::exchange(may_wait_, false) && !parts_->has_stopped();
     if (is_unexpected) {
       const auto* advice = waits ? "; until the node is in the domain, an engine that has asked for it handles no "
-                                   "messages, because it has given `then` no callback for errors"
+                                   "messages, unless it gives `then` a callback for errors"
                                  : "";
       parts_->core().services->log(log_level::warning, "operation_failed",
                                    {{"reason", to_string(done.error()) + advice}});
@@ -294,16 +293,12 @@ private:
       return;
     }
     internal::message_hold::end(*self_.lock()->get(), hold_);
-    if (!done) {
-      if (later_->on_error) later_->on_error(done.error());
-    } else if (later_->on_value) {
-      later_->on_value(*std::move(done));
-    }
+    static_cast<void>(later_->finish(std::move(done))); // an error that nobody takes is logged above
   }
 
   const caf::weak_actor_ptr self_;
   const std::shared_ptr<internal::part_owner> parts_;
-  const std::shared_ptr<pending<async_domain>::handlers> later_ = std::make_shared<pending<async_domain>::handlers>();
+  const std::shared_ptr<pending<async_domain>::state> later_ = std::make_shared<pending<async_domain>::state>();
   std::shared_ptr<void> hold_;
   entrance how_;
   bool may_wait_;
@@ -353,6 +348,18 @@ pending<async_domain> engine_context::join(caf::local_actor* self, const std::st
 
 pending<async_domain> engine_context::domain(caf::local_actor* self, const std::string& name) const {
   return enter_for_engine(self, *core_, opening(name), true);
+}
+
+pending<async_domain> engine_context::create_domain(const std::string& name, const create_options& options) const {
+  return create_domain(&internal::running_engine("create_domain"), name, options);
+}
+
+pending<async_domain> engine_context::join(const std::string& ticket, const join_options& options) const {
+  return join(&internal::running_engine("join"), ticket, options);
+}
+
+pending<async_domain> engine_context::domain(const std::string& name) const {
+  return domain(&internal::running_engine("domain"), name);
 }
 
 } // namespace hanse

@@ -143,6 +143,7 @@ public:
     /// By key, the type that has skipped fields, and where they are.
     std::map<std::string, std::pair<std::type_index, internal::skipped_fields>, std::less<>> partly_read;
     bool has_quit = false;                         ///< it has ended on purpose, whatever its exit reason says
+    bool has_started_task = false;                 ///< in the open turn
     std::multimap<std::string, identity> children; ///< by name; also some that are gone
     std::size_t children_max = 0;                  ///< at this size, `children` is read from the rows again
   };

@@ -51,6 +51,11 @@ caf::strong_actor_ptr make_sink(caf::actor_system& system, std::function<void(ca
   return compat::make_proxy<message_sink>(system, system.next_actor_id(), std::move(take), std::move(engine));
 }
 
+bool is_sink(const caf::strong_actor_ptr& actor) {
+  const auto& behind = *actor->get();
+  return typeid(behind) == typeid(message_sink);
+}
+
 expected<std::weak_ptr<record_store>> durable_engines::disk() {
   const std::lock_guard guard{mutex_};
   if (!has_disk_ && !memory_) {

@@ -1,5 +1,5 @@
 hanse_sources(sources ${CMAKE_CURRENT_SOURCE_DIR})
-hanse_add_suites(sources durable handles long_running scale services)
+hanse_add_suites(sources classes durable handles long_running scale services)
 list(FILTER sources EXCLUDE REGEX "offline_test|own_types_test")
 hanse_test(actors_test LABEL unit USES hanse::actors hanse::test SQLite3::SQLite3 SOURCES ${sources})
 set_tests_properties(actors_test PROPERTIES COST 100) # the longest begin first, so that they don't run alone at the end

@@ -14,7 +14,8 @@ while IFS='|' read -r n wanted; do
   errors=$(grep -c 'error:' <<<"$said" || true)
   grep 'error:' <<<"$said" || true
   first=$(awk '/error:/ { ++errors } errors < 2' <<<"$said" | tr -d ' ') # compilers put different spaces into types
-  texts=${wanted#CAF: }
+  texts=${wanted#CAF: } texts=${texts#HERE: }
+  [[ $wanted != HERE:* ]] || grep -q "^$file:.*error:" <<<"$said" || { echo "mistake $n: the error is not at its line"; exit 1; }
   while read -r text; do
     [[ $first == *"${text// /}"* ]] || { echo "mistake $n: its first error does not say: $text"; exit 1; }
   done <<<"${texts//…/$'\n'}"

@@ -15,7 +15,7 @@ set_tests_properties(package_install PROPERTIES FIXTURES_SETUP hanse_installed)
 cmake_path(GET CAF_DIR PARENT_PATH caf_prefix) # <prefix>/lib/cmake/CAF
 cmake_path(GET caf_prefix PARENT_PATH caf_prefix)
 cmake_path(GET caf_prefix PARENT_PATH caf_prefix)
-foreach(name consumer new_engine new_plugin tutorial)
+foreach(name classes consumer new_engine new_plugin tutorial)
   package_test(${name} TIMEOUT 600 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh ${prefix}
     ${CMAKE_BINARY_DIR}/package/${name} ${caf_prefix} ${CMAKE_CXX_COMPILER})
   set_tests_properties(package_${name} PROPERTIES FIXTURES_REQUIRED hanse_installed)

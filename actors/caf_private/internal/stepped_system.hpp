@@ -143,7 +143,9 @@ public:
 
   seeded_scheduler* scheduler = nullptr;
   seeded_clock* clock = nullptr;
-  caf::actor_system_config config;
+  struct configuration : caf::actor_system_config {
+    configuration() { set("caf.scheduler.policy", "testing"); } // as in CAF 0.18, so that a call can tell
+  } config;
   seeded_actor_system system{config, *this};
   std::deque<caf::resumable*>& jobs = scheduler->jobs;
 

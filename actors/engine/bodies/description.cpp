@@ -409,6 +409,8 @@ std::string internal::describe_handlers(std::span<const handler_types> handlers,
                     {"text", arguments.text + " -> " + results.text},
                     {"arguments", arguments.shapes},
                     {"results", results.shapes}});
+    for (std::size_t i = 0; !name_at(h.parameters, i).empty(); ++i)
+      list.back()["parameters"].push_back(name_at(h.parameters, i));
     if (has_rule && has_rule(h)) list.back()["has_rule"] = true;
   }
   return nlohmann::json{{"handlers", list}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

@@ -18,7 +18,7 @@ struct inspected_object {
   /// CAF puts an optional or a variant that is not a field into an object with one field. Returns whether this is such
   /// an object, given that its first field is an optional or a variant with this name.
   bool wraps(std::string_view first_field) const noexcept {
-    return first_field == "value" && (type == caf::invalid_type_id || name.find('<') != name.npos);
+    return first_field == "value" && (name == "anonymous" || name.contains('<'));
   }
 
   /// A typed_stream has the name that the program gave it.

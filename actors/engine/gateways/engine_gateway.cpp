@@ -224,9 +224,7 @@ expected<unit> engine_gateway::deliver(const arrival& a, compat::host_type* host
     enqueue_call(a, element, host);
   }
   note_enqueued(to.receiver, host);
-  if (large.room)
-    after_mailbox(
-        to.receiver, [room = std::move(large.room)](bool) {}, host);
+  if (large.room) after_mailbox(to.receiver, [room = std::move(large.room)](bool) {}, host);
   return ok();
 }
 
@@ -266,7 +264,8 @@ inline caf::mailbox_element_ptr engine_gateway::element_for(const arrival& a, de
 }
 
 /// Returns the id with which a call is delivered. A one-way message is delivered as a request if the gateway needs
-/// its result, or must keep it from a caller that takes no messages. A blocking actor would not run a marker.
+/// its result, or must keep it from a caller that takes no messages. A marker would not show when a blocking actor or a
+/// waiting handler has finished, and the message counts against its caller's share until then.
 inline caf::message_id engine_gateway::open_request_for(const arrival& a, const decoded_call& call,
                                                         std::optional<byte_view> question, compat::host_type* host) {
   const auto& to = a.to;
@@ -276,7 +275,8 @@ inline caf::message_id engine_gateway::open_request_for(const arrival& a, const 
   const bool has_stray_result = names_other_engine || (!named && (!call.handler || !call.handler->results.empty()));
   const bool is_blocking = compat::is_blocking(to.receiver);
   const bool is_awaited = a.is_awaited();
-  if (!is_awaited && !has_stray_result && !is_blocking) return caf::make_message_id();
+  const bool may_wait = call.handler && call.handler->may_wait;
+  if (!is_awaited && !has_stray_result && !is_blocking && !may_wait) return caf::make_message_id();
   auto r = a.as_request();
   if (r.message.kind != message_kind::ask && named) r.result_to = to.sender;
   r.callee = to.receiver->id();
@@ -423,13 +423,12 @@ void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id reques
   engine_gateway::of(gateway)->requests.forget(request.request_id().integer_value());
 }
 
-caf::timespan time_left_of(const caf::strong_actor_ptr& self) {
-  const auto* request = current_message_of(self);
-  if (!request || !request->mid.is_request()) return caf::infinite;
-  auto* sender = remote_actor::of(request->sender);
-  const auto gateway = sender ? sender->gateway().lock() : nullptr;
+caf::timespan time_left_of(const caf::strong_actor_ptr& sender, caf::message_id request) {
+  auto* proxy = request.is_request() ? remote_actor::of(sender) : nullptr;
+  const auto through = proxy ? proxy->gateway().lock() : nullptr;
+  auto* gateway = engine_gateway::of(through);
   if (!gateway) return caf::infinite;
-  const auto left_ms = engine_gateway::of(gateway)->requests.time_left_ms(request->mid.request_id().integer_value());
+  const auto left_ms = gateway->requests.time_left_ms(request.request_id().integer_value());
   if (!left_ms) return caf::infinite;
   return std::chrono::milliseconds{*left_ms};
 }

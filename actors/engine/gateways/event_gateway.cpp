@@ -5,6 +5,8 @@
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 
+#include <deque>
+
 namespace hanse {
 namespace {
 
@@ -18,6 +20,7 @@ public:
   const char* name() const override { return "hanse.event-gateway"; }
 
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
+    if (what->mid.is_response()) return continue_after_handler(what->payload, host);
     if (!what->payload.match_elements<std::vector<topic_delivery>>()) return false;
     const std::lock_guard guard{mutex_};
     held_.push_back(std::move(what));
@@ -35,34 +38,71 @@ private:
       deliver_held(nullptr);
     };
     if (!rules_ && internal::await_hosting(subscriber_, try_again)) return;
-    if (auto rules = current_rules()) rules_ = std::move(rules); // those of an ended engine stay
-    for (auto& batch : std::exchange(held_, {})) deliver(std::move(batch), host);
+    if (auto now = subscriber_info(); now.rules) { // those of an ended engine stay
+      rules_ = std::move(now.rules);
+      own_handlers_ = now.handlers;
+    }
+    while (!held_.empty() && deliver_first_batch(host)) {
+      auto batch = std::move(held_.front());
+      held_.pop_front();
+      if (batch->mid.is_request()) answer_after_subscriber(std::move(batch), host);
+    }
   }
 
   /// A proxy would call an engine of this node with the rights of the node, in place of the publisher's.
-  std::shared_ptr<const internal::gate> current_rules() const {
+  internal::local_engine_info subscriber_info() const {
     const auto* proxy = internal::remote_actor::of(subscriber_);
-    if (!proxy) return internal::engine_info_of(subscriber_).rules;
+    if (!proxy) return internal::engine_info_of(subscriber_);
     const auto core = core_.lock();
-    return internal::engine_info_of(core ? core->local(proxy->where.at) : subscriber_).rules;
+    return internal::engine_info_of(core ? core->local(proxy->where.at) : subscriber_);
   }
 
-  void deliver(caf::mailbox_element_ptr what, compat::host_type* host) {
+  const std::vector<topic_delivery>& first_batch() const {
+    return held_.front()->payload.get_as<std::vector<topic_delivery>>(0);
+  }
+
+  /// Returns false at an event whose handler may wait. The later events stay here until it has finished, so that they
+  /// take effect in their order, and the cursor never passes an event that is only half handled.
+  bool deliver_first_batch(compat::host_type* host) {
     caf::strong_actor_ptr sender;
     identity publisher;
-    for (const auto& e : what->payload.get_as<std::vector<topic_delivery>>(0)) {
+    for (const auto& events = first_batch(); next_ < events.size(); ++next_) {
+      const auto& e = events[next_];
       if (e.notice) {
         if (after_each_) after_each_(e);
       } else if (auto call = decode(e)) {
-        if (std::exchange(publisher, e.publisher) != e.publisher)
-          sender = context_->handles.sender_of(std::nullopt, {e.publisher, {}}, context_->services->self, nullptr);
+        if (may_wait_for(call->content)) {
+          compat::deliver(subscriber_, sender_for(e, ctrl()), caf::make_message_id(1), std::move(call->content), host);
+          return false;
+        }
+        if (std::exchange(publisher, e.publisher) != e.publisher) sender = sender_for(e, nullptr);
         compat::deliver(subscriber_, sender, caf::make_message_id(), std::move(call->content), host);
         if (after_each_) after_each_(e);
       } else if (call.code() != errc::cancelled) { // the node has stopped
         skip(e, call.error());
       }
     }
-    if (what->mid.is_request()) answer_after_subscriber(std::move(what), host);
+    next_ = 0;
+    return true;
+  }
+
+  caf::strong_actor_ptr sender_for(const topic_delivery& e, const caf::weak_actor_ptr& takes_response) const {
+    return context_->handles.sender_of(std::nullopt, {e.publisher, {}}, context_->services->self, takes_response);
+  }
+
+  bool may_wait_for(const caf::message& event) const {
+    const auto waits = [&](const handler_types& h) { return h.may_wait && h.arguments == event.types(); };
+    return std::ranges::any_of(own_handlers_, waits) && !compat::has_ended(subscriber_);
+  }
+
+  bool continue_after_handler(const caf::message& result, compat::host_type* host) {
+    const std::lock_guard guard{mutex_};
+    const auto& e = first_batch()[next_++];
+    if (result.match_elements<caf::error>())
+      context_->warn("event_failed", e.publisher, to_string(to_hanse(result.get_as<caf::error>(0))));
+    if (after_each_) after_each_(e);
+    deliver_held(host);
+    return true;
   }
 
   /// The gap does not count as missed, because a subscriber may handle only some of a topic's events on purpose.
@@ -101,9 +141,11 @@ private:
   const caf::strong_actor_ptr subscriber_;
   const std::span<const handler_types> handlers_;
   const std::function<void(const topic_delivery&)> after_each_;
-  std::mutex mutex_;                            ///< guards the rest
+  std::recursive_mutex mutex_;                  ///< guards the rest; CAF responds at once for an actor that has ended
   std::shared_ptr<const internal::gate> rules_; ///< null unless the subscriber is an engine
-  std::vector<caf::mailbox_element_ptr> held_;  ///< while the subscriber may be about to become one
+  std::span<const handler_types> own_handlers_; ///< of that engine
+  std::deque<caf::mailbox_element_ptr> held_;   ///< while the subscriber may be about to become one, or a handler waits
+  std::size_t next_ = 0;                        ///< in the first of these batches
 };
 
 } // namespace

@@ -37,6 +37,17 @@ std::optional<bool> is_observed(const caf::strong_actor_ptr& handle) {
   return *count > as_remote(handle).registry_attachments;
 }
 
+/// Whether an engine of this process has one of these handlers with other type ids, as a class of another plug-in has.
+/// Such an engine understands only encoded messages.
+bool has_other_ids(const caf::strong_actor_ptr& engine, std::span<const handler_types> wanted) {
+  const auto own = engine_info_of(engine).handlers;
+  return own.data() != wanted.data() && std::ranges::any_of(wanted, [&](const handler_types& h) {
+           const auto is_same = [&](const auto& x) { return x.arguments == h.arguments && x.results == h.results; };
+           const auto is_alike = [&](const auto& x) { return (x.name & UINT32_MAX) == (h.name & UINT32_MAX); };
+           return std::ranges::none_of(own, is_same) && std::ranges::any_of(own, is_alike);
+         });
+}
+
 bool is_live(const caf::strong_actor_ptr& handle) {
   return !as_remote(handle).has_ended() && !as_remote(handle).is_ending;
 }
@@ -107,7 +118,7 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
     if (is_plain && !address.ref) own = core->local(address.at);
     // What a durable engine sends or answers must wait for its commit, so it never takes the direct way.
     if (own && !core->durable->find(source) && !core->durable->find(address.at)) {
-      if (!use.second) {
+      if (!use.second && !(interface && has_other_ids(own, interface->handlers))) {
         services_->has_direct_handles = true;
         return own;
       }
@@ -407,7 +418,7 @@ caf::strong_actor_ptr handle_table::actor_of(const reference& ref) {
 // --- from handles to addresses ---
 
 std::optional<actor_address> handle_table::address_of_sender(const caf::strong_actor_ptr& sender) {
-  if (!sender) return std::nullopt;
+  if (!sender || is_sink(sender)) return std::nullopt; // a sink lasts for one call, and needs no reference
   if (const auto* remote = remote_actor::of(sender))
     return remote->where.at ? std::optional{remote->where} : std::nullopt;
   if (const auto engine = engine_info_of(sender); engine.is_engine()) return actor_address{engine.who.id};

@@ -88,15 +88,13 @@ expected<T> perform(const blocking&, const std::shared_ptr<part_owner>& parts, f
 
 template <class T>
 pending<T> perform(const non_blocking& mode, const std::shared_ptr<part_owner>& parts, first_step<T> step) {
-  const auto later = std::make_shared<typename pending<T>::handlers>();
+  const auto later = std::make_shared<typename pending<T>::state>();
   begin_operation<T>(parts, std::move(step),
                      [later, self = mode.self.lock(), log = parts->core().services](expected<T> done) {
                        if (!self) return;
                        run_in(self, [later, log, done = std::move(done)]() mutable {
-                         if (done && later->on_value) later->on_value(*std::move(done));
-                         if (!done && later->on_error) later->on_error(done.error());
-                         if (!done && !later->on_error)
-                           log->log(log_level::warning, "operation_failed", {{"reason", to_string(done.error())}});
+                         if (const auto taken = later->finish(std::move(done)); !taken)
+                           log->log(log_level::warning, "operation_failed", {{"reason", to_string(taken.error())}});
                        });
                      });
   return pending<T>{later};

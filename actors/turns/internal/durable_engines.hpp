@@ -48,6 +48,7 @@ private:
 /// at once, or when `engine` has caught up with what is queued for it.
 caf::strong_actor_ptr make_sink(caf::actor_system& system, std::function<void(caf::message&)> take,
                                 std::shared_ptr<durable_engine> engine = {});
+bool is_sink(const caf::strong_actor_ptr& actor);
 
 /// Gives `work` the machine of an engine as one input. It runs under the engine's lock, so it must not call the engine.
 /// Errors: those of `work`, and `unsupported_protocol` if a program has implemented the engine itself.

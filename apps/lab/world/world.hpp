@@ -2,12 +2,12 @@
 // partitions, crashes and restarts. The same seed gives the same run. docs/guide/testing.md explains it.
 //
 //   void seats_are_sold_once(hanse::test::world& w) {
-//     w.start("office", [&](hanse::node& n) { … n.spawn_engine<…>({.key = w.key("office")}) … });
+//     w.start("office", [&](hanse::node& n) { … n.spawn_engine<office>({.key = w.key("office")}) … });
 //     w.start("alice");
-//     auto sold = w.ask<void>(w["alice"].remote<office_actor>(w.key("office").identity()), sell_atom_v, 7);
+//     auto sold = w.ask(w["alice"].remote<office>(w.key("office").identity()).sell(7));
 //     w.expect(sold.has_value(), "a free seat is sold");
 //   }
-//   int main() { return hanse::test::search<caf::id_block::sales>(seats_are_sold_once); } // prints the first failure
+//   int main() { return hanse::test::search(seats_are_sold_once); } // prints the first failure
 #pragma once
 
 #include "hanse/actors/hanse.hpp"
@@ -114,8 +114,25 @@ public:
 
   // --- requests ---
 
-  /// Sends a request with a result of type R. For a handler that returns `caf::result<A, B>`, R is `std::tuple<A, B>`.
-  /// Time passes only while the world runs.
+  /// Sends a call of a handle: `w.call(office.buy("alice", 7))`. The result is empty until the reply has come. Time
+  /// passes only while the world runs.
+  template <class T>
+  std::shared_ptr<std::optional<hanse::reply<T>>> call(hanse::call<T> unsent) {
+    auto answer = std::make_shared<std::optional<hanse::reply<T>>>();
+    actors().spawn([answer, unsent](caf::event_based_actor* self) {
+      auto{unsent}.then(self, [answer](hanse::reply<T> x) { answer->emplace(std::move(x)); });
+    });
+    return answer;
+  }
+
+  /// Sends a call like `call`, and runs until the reply arrives. The test fails if this takes more than ten minutes.
+  template <class T>
+  hanse::reply<T> ask(hanse::call<T> unsent) {
+    return awaited(call(std::move(unsent)));
+  }
+
+  /// Sends a typed actor a request with a result of type R. For a handler that returns `caf::result<A, B>`, R is
+  /// `std::tuple<A, B>`.
   template <class R, class Handle, class... Ts>
   reply<R> call(const Handle& to, Ts... xs) {
     auto answer = std::make_shared<std::optional<caf::expected<R>>>();
@@ -131,13 +148,9 @@ public:
     return answer;
   }
 
-  /// Sends a request like `call`, and runs until the answer arrives. The test fails if this takes more than ten
-  /// minutes.
   template <class R, class Handle, class... Ts>
   caf::expected<R> ask(const Handle& to, Ts... xs) {
-    auto answer = call<R>(to, std::move(xs)...);
-    expect(run_until([&] { return answer->has_value(); }, 600'000), "a request is answered");
-    return std::move(**answer);
+    return awaited(call<R>(to, std::move(xs)...));
   }
 
   // --- time ---
@@ -308,6 +321,12 @@ private:
   template <class... Rs>
   static auto collect_results(const reply<std::tuple<Rs...>>& answer) {
     return [answer](Rs&... xs) { answer->emplace(std::tuple<Rs...>{std::move(xs)...}); };
+  }
+
+  template <class T>
+  T awaited(const std::shared_ptr<std::optional<T>>& answer) {
+    expect(run_until([&] { return answer->has_value(); }, 600'000), "a request is answered");
+    return std::move(**answer);
   }
 
   void boot(const std::string& name, host& h);

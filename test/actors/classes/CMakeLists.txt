@@ -1,0 +1,2 @@
+# Engines that are classes.
+hanse_test(classes_test LABEL unit USES hanse::actors hanse::test)
