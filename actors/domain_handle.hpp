@@ -4,7 +4,7 @@
 // from: apps/examples/shared_settings.cpp values
 //  HANSE_TRY(auto lab, desk->create_domain("lab"));
 //  HANSE_CHECK(lab.set("lamp/colour", "red"));
-//  HANSE_CHECK((hall->spawn_engine<lamp_actor, lamp_engine>({}, lab.ticket())));
+//  HANSE_CHECK(hall->spawn_engine<lamp>({}, lab.ticket()));
 //  HANSE_TRY(auto shown, lab.await_value("lamp/shows"));
 //  HANSE_TRY(auto keys, lab.keys("lamp/"));
 #pragma once

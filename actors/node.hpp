@@ -2,14 +2,14 @@
 // for engines; for domains, topics and content, include <hanse/hanse.hpp>.
 //
 // from: apps/examples/first_engine.cpp use
-//  auto here = hanse::node::start(system, {.name = "here", .listen = {"tls://127.0.0.1:0"}});
-//  auto there = hanse::node::start(system, {.name = "there", .listen = {"tls://127.0.0.1:0"}});
-//  if (!here || !there) return 1;
-//  auto engine = (*there)->spawn_engine<greeter_actor, greeter_engine>({.name = "greeter"});
-//  if (!engine) return 1;
-//  if (!(*here)->add((*there)->ticket()) || !(*there)->add((*here)->ticket())) return 1; // each admits the other
-//
-//  auto greeter = (*here)->remote<greeter_actor>(engine->id); // a typed handle to another node
+//  hanse::expected<std::string> say_hello(caf::actor_system& system) {
+//    HANSE_TRY(auto here, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+//    HANSE_TRY(auto there, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+//    HANSE_CHECK(here->add(there->ticket()));
+//    HANSE_CHECK(there->add(here->ticket()));
+//    HANSE_TRY(auto engine, there->spawn_engine<greeter>({.name = "greeter"}));
+//    return here->remote<greeter>(engine.id).greet("world").get();
+//  }
 #pragma once
 
 #include "hanse/actors/base/service_actors.hpp"

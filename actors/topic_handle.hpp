@@ -2,9 +2,9 @@
 // returns this handle. docs/reference/topics.md has the guarantees.
 //
 // from: apps/examples/group_chat.cpp room
-//  const auto room = domain.topic<chat_actor>("room");
-//  HANSE_CHECK(room.subscribe(system.spawn(window), {.history = 20}));
-//  HANSE_CHECK(room.publish(name, ticket.empty() ? "opened the room" : "joined"));
+//  const auto room = domain.topic<chat_events>("room");
+//  HANSE_CHECK(room.subscribe(show, {.history = 20}));
+//  HANSE_CHECK(room.publish<&chat_events::say>(name, ticket.empty() ? "opened the room" : "joined"));
 #pragma once
 
 #include "hanse/actors/node.hpp"

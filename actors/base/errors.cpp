@@ -28,7 +28,7 @@ caf::error to_caf(const error& e) {
 }
 
 caf::error to_caf(const fault_body& fault) {
-  if (fault.code != errc::engine_error) return to_caf(error{fault.code, fault.detail});
+  if (fault.code != errc::engine_error || fault.engine_category.empty()) return to_caf(error{fault.code, fault.detail});
   auto same = [&fault](auto code) {
     return fault.detail.empty() ? caf::make_error(code) : caf::make_error(code, fault.detail);
   };
@@ -46,12 +46,12 @@ fault_body from_caf(const caf::error& e) {
     auto parsed = to_hanse(e);
     return {parsed.code, parsed.detail.substr(0, 512), 0, {}, request_outcome::failed};
   }
-  if (e == caf::sec::broken_promise)
-    return {errc::in_doubt,
-            "the engine ended, or forgot the request, while it handled it",
-            0,
-            {},
-            request_outcome::in_doubt};
+  if (e == caf::sec::broken_promise) {
+    const auto said = e.context().match_elements<std::string>() ? e.context().get_as<std::string>(0) : "";
+    const auto why =
+        said.empty() ? "the engine ended, or forgot the request, while it handled it" : said.substr(0, 512);
+    return {errc::in_doubt, why, 0, {}, request_outcome::in_doubt};
+  }
   fault.code = errc::engine_error;
   fault.outcome = request_outcome::failed;
   // Takes only the engine's own text, so that the caller gets the same error and not one that quotes it.

@@ -89,6 +89,11 @@ caf::message response_from(Produce produce) {
   }
 }
 
+#pragma GCC diagnostic push
+#ifndef __clang__ // GCC warns of each coroutine that has a type of an anonymous namespace
+#pragma GCC diagnostic ignored "-Wsubobject-linkage"
+#endif
+
 /// Keeps the arguments of a coroutine, so that it may take them by reference.
 template <auto Method, class Class, class... Ts>
 task<caf::message> run_method(Class& on, Ts... xs) {
@@ -102,6 +107,8 @@ task<caf::message> run_alone(task<T> work) {
                 "nobody would get this task's result; let it return task<> or task<expected<unit>>");
   co_return response_of(co_await as_task(std::move(work)));
 }
+
+#pragma GCC diagnostic pop
 
 /// The facts about a class that implements an interface.
 template <class Interface, class Class, class Pointers = pointers_t<Interface, Class>>

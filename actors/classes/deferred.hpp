@@ -24,7 +24,7 @@ public:
   /// Sends the call, whose reply becomes the result.
   deferred(call<T> forwarded) { // NOLINT: likewise
     std::move(forwarded).then(&internal::running_engine("a deferred call"),
-                              [copy = *this](reply<T> x) { copy.set(std::move(x)); });
+                              [copy = *this](reply<T> x) { copy.set(internal::with_doubt_in_code(std::move(x))); });
   }
 
   /// Answers the callers, and wakes the tasks after the present handler. Only the first result counts.

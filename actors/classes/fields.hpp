@@ -51,7 +51,7 @@ struct fields_of<T> {
     if constexpr (lists_required_fields<T>) {
       static_assert(std::is_same_v<decltype(&T::hanse_fields), decltype(x.hanse_fields()) (T::*)()>,
                     "this struct has only inherited HANSE_FIELDS, so its own fields would be lost; give it that line");
-      return x.hanse_fields();
+      return x.hanse_fields()(0);
     } else {
       return std::tuple{};
     }
@@ -59,7 +59,7 @@ struct fields_of<T> {
 
   static auto tie(T& x) {
     if constexpr (lists_optional_fields<T>)
-      return std::tuple_cat(required(x), x.hanse_optional_fields());
+      return std::tuple_cat(required(x), x.hanse_optional_fields()(0));
     else
       return required(x);
   }
@@ -118,6 +118,9 @@ inline constexpr bool can_send<std::tuple<Ts...>> = (can_send<std::remove_refere
 template <class... Ts>
 inline constexpr bool can_send<std::variant<Ts...>> = ((has_type_id<Ts> && can_send<Ts>) && ...);
 
+template <class Tuple, class>
+inline constexpr bool can_send_fields = can_send<std::remove_const_t<Tuple>>;
+
 template <class T>
 constexpr bool can_send_with_elements() {
   using access = decltype(caf::inspect_access_type<caf::deserializer, T>());
@@ -137,7 +140,7 @@ inline constexpr bool may_be_empty<std::optional<T>> = true;
 template <class T, std::size_t Place, class Inspector, class Field>
 auto field_of(Inspector& f, Field& x) {
   constexpr auto text = fields_of<T>::name(Place);
-  const compat::string_view_type name{text.data(), text.size()};
+  const compat::string_view_type name{text.data(), without_suffix(text).size()};
   if constexpr (!can_send<Field>) { // the list of fields has reported it
     return [](Inspector&) { return false; };
   } else if constexpr (may_be_empty<Field> || !is_optional_field<T>(text)) {
@@ -195,15 +198,17 @@ bool inspect(Inspector& f, T& x) {
 
 } // namespace caf
 
+// The lambda is generic, so that the check waits until structs that contain each other are complete.
 #define HANSE_FIELD_LIST_(list, ...)                                                                                   \
   static constexpr std::string_view list##_names() {                                                                   \
     return #__VA_ARGS__;                                                                                               \
   }                                                                                                                    \
   auto list() {                                                                                                        \
-    auto hanse_tied = std::tie(__VA_ARGS__);                                                                           \
-    static_assert(hanse::internal::can_send<decltype(hanse_tied)>,                                                     \
-                  "one of these fields cannot be sent: give its type HANSE_FIELDS or HANSE_ENUM, or replace it");      \
-    return hanse_tied;                                                                                                 \
+    return [hanse_tied = std::tie(__VA_ARGS__)](auto hanse_later) {                                                    \
+      static_assert(hanse::internal::can_send_fields<decltype(hanse_tied), decltype(hanse_later)>,                     \
+                    "one of these fields cannot be sent: give its type HANSE_FIELDS or HANSE_ENUM, or replace it");    \
+      return hanse_tied;                                                                                               \
+    };                                                                                                                 \
   }
 
 /// Lists the fields of a struct, in its public part and in the order in which they travel:

@@ -42,6 +42,11 @@ constexpr std::string_view template_argument_in(std::string_view function) {
   return function.substr(begin, function.size() - begin - 1);
 }
 
+/// A method or a field drops a final underscore, so that `delete_` can stand for a name that C++ reserves.
+constexpr std::string_view without_suffix(std::string_view name) {
+  return name.ends_with('_') ? name.substr(0, name.size() - 1) : name;
+}
+
 /// The compiler's spelling of T, without the namespaces in which compilers and libraries differ.
 template <class T>
 constexpr std::string spelling_of() {

@@ -6,6 +6,8 @@
 #include "hanse/actors/engine/outcomes.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 
+#include <caf/actor_system_config.hpp>
+
 #include <format>
 #include <future>
 
@@ -80,13 +82,19 @@ void untyped_call::send() && {
   });
 }
 
+void throw_failed_call(const error& why) {
+  throw std::runtime_error{"the value of a failed call was used: " + to_string(why)};
+}
+
 error unexpected_results(const caf::message& results) {
   return {errc::schema_mismatch,
           std::format("the call was handled, but its results ({}) are not those of the interface",
                       names_of(results.types(), ", "))};
 }
 
+/// A method that returns the code `in_doubt` does not know what has happened, and so neither does its caller.
 caf::message response_of_error(const error& why) {
+  if (why.code == errc::in_doubt) return caf::make_message(caf::make_error(caf::sec::broken_promise, why.detail));
   return caf::make_message(to_caf(why.code == errc::none ? error{errc::engine_error, why.detail} : why));
 }
 

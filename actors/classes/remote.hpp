@@ -6,6 +6,9 @@
 #include "hanse/protocols/wire/envelope.hpp"
 
 namespace hanse {
+namespace internal {
+[[noreturn]] void throw_failed_call(const error& why);
+} // namespace internal
 
 /// The result of a call or its error, like an `expected`. It also says whether the handler has run.
 template <class T = void>
@@ -18,6 +21,18 @@ public:
   /// The error's code does not tell this, because a handler can return any code. Only after `unhandled` is it safe to
   /// call again.
   request_outcome outcome() const noexcept { return outcome_; }
+
+  /// Any call can fail, so these throw a std::runtime_error with the error's text if there is no value.
+  template <class Self>
+  auto&& value(this Self&& self) {
+    if (!self) internal::throw_failed_call(self.error());
+    return std::forward<Self>(self).expected<internal::value_t<T>>::value();
+  }
+  template <class Self>
+  auto&& operator*(this Self&& self) {
+    return std::forward<Self>(self).value();
+  }
+  auto* operator->(this auto&& self) { return &self.value(); }
 
 private:
   request_outcome outcome_ = request_outcome::answered;
@@ -42,6 +57,13 @@ struct untyped_call {
 };
 
 error unexpected_results(const caf::message& results);
+
+/// Lets the error of a call that is in doubt have that code, so that a handler which returns it passes the doubt on.
+template <class T>
+expected<value_t<T>> with_doubt_in_code(reply<T> x) {
+  if (x.outcome() != request_outcome::in_doubt || x.code() == errc::in_doubt) return x;
+  return error{errc::in_doubt, to_string(x.error())};
+}
 
 } // namespace internal
 

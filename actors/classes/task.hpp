@@ -168,6 +168,11 @@ auto operator co_await(pending<T> operation) {
   return awaiter{std::move(operation).release()};
 }
 
+#pragma GCC diagnostic push
+#ifndef __clang__ // GCC warns of each coroutine that has a type of an anonymous namespace
+#pragma GCC diagnostic ignored "-Wsubobject-linkage"
+#endif
+
 namespace internal {
 
 template <class Awaitable>
@@ -212,6 +217,8 @@ task<std::vector<internal::awaited_t<Awaitable>>> when_all(std::vector<Awaitable
   for (auto& child : children) results.push_back(internal::task_join::take(child));
   co_return results;
 }
+
+#pragma GCC diagnostic pop
 
 } // namespace hanse
 

@@ -50,15 +50,15 @@ public:
   }
 
   void resume_after(caf::timespan delay, const resumer& next) {
-    std::erase_if(timers_, [](const caf::disposable& timer) { return timer.disposed(); });
-    const auto wake = [next] { next.resume(); };
-    if (delay <= caf::timespan::zero()) return run_in(caf::strong_actor_ptr{owner_.actor().ctrl()}, wake);
+    auto& actor = owner_.actor();
+    if (delay <= caf::timespan::zero()) return run_in(caf::strong_actor_ptr{actor.ctrl()}, [next] { next.resume(); });
     if (delay == caf::infinite) return;
-    const auto own = std::make_shared<caf::disposable>();
-    *own = timers_.emplace_back(owner_.actor().run_delayed(delay, [wake, own] {
-      std::exchange(*own, {}).dispose(); // CAF 0.18 does not mark a timer that has fired
-      wake();
-    }));
+    const auto timer = timers_.emplace(timers_.end());
+    *timer = actor.run_delayed(delay, [this, timer, next] {
+      if (!next.is_waiting()) return;
+      timers_.erase(timer);
+      next.resume();
+    });
   }
 
   void log_failure(const caf::message& result) const {
@@ -83,7 +83,7 @@ private:
   task_set& owner_;
   task<caf::message> root_;
   trace_context trace_;
-  std::vector<caf::disposable> timers_;
+  std::list<caf::disposable> timers_;
   std::list<std::shared_ptr<task_run>>::iterator place_;
 };
 

@@ -39,7 +39,11 @@ struct failure : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// An answer that arrives later. Empty until then.
+/// The reply to a call, which arrives later. Empty until then.
+template <class T = void>
+using later_reply = std::shared_ptr<std::optional<hanse::reply<T>>>;
+
+/// The same for a request to a typed actor.
 template <class T>
 using reply = std::shared_ptr<std::optional<caf::expected<T>>>;
 
@@ -117,7 +121,7 @@ public:
   /// Sends a call of a handle: `w.call(office.buy("alice", 7))`. The result is empty until the reply has come. Time
   /// passes only while the world runs.
   template <class T>
-  std::shared_ptr<std::optional<hanse::reply<T>>> call(hanse::call<T> unsent) {
+  later_reply<T> call(hanse::call<T> unsent) {
     auto answer = std::make_shared<std::optional<hanse::reply<T>>>();
     actors().spawn([answer, unsent](caf::event_based_actor* self) {
       auto{unsent}.then(self, [answer](hanse::reply<T> x) { answer->emplace(std::move(x)); });

@@ -8,7 +8,7 @@ namespace shop::calls {
 struct counter {
   static constexpr auto protocol = "counter/1.0";
   void add(int n) noexcept { sum += n; }
-  hanse::expected<hanse::unit> refuse() { return hanse::error{hanse::errc::constraint, "never"}; }
+  hanse::expected<hanse::unit> refuse() { return hanse::error{hanse::errc::engine_error, "never"}; }
   int total() const { return sum; }
   static std::tuple<int, std::string> split(std::string_view text) { return {int(text.size()), std::string{text}}; }
   hanse::identity who() { return hanse::caller().id; }
@@ -81,6 +81,9 @@ TEST_CASE_FIXTURE(three_nodes, "a reply says whether the handler has run") {
   const auto refused = w.ask(far<stock>(bank_id).reserve({"tea", -1}));
   CHECK(to_string(refused.error()) == "bad_value: a negative amount");
   CHECK(refused.outcome() == hanse::request_outcome::failed);
+  CHECK_THROWS_WITH(static_cast<void>(*refused), "the value of a failed call was used: bad_value: a negative amount");
+
+  CHECK(to_string(w.ask(far<counter>().refuse()).error()) == "engine_error: never");
 
   const auto late = w.ask(w["a"].remote<bank>(bank_id).charge(60'000).within(1s));
   CHECK(late.outcome() == hanse::request_outcome::in_doubt);

@@ -66,7 +66,7 @@ public:
     item_.set(x);
     steps_ += "put ";
   }
-  hanse::deferred<bool> forward(std::int64_t amount) const { return bank_.charge(amount); }
+  hanse::deferred<bool> forward(std::int64_t amount) const { return bank_.charge(amount).within(5s); }
 
   hanse::task<hanse::expected<std::string>> await_late() {
     HANSE_CO_TRY(const auto lab, co_await context_.create_domain("lab"));
@@ -130,6 +130,16 @@ private:
   int payments_ = 0;
 };
 
+/// Waits, and then calls the next bank.
+struct relay {
+  hanse::task<bool> charge(std::int64_t amount) const {
+    co_await hanse::sleep_for(std::chrono::milliseconds{amount});
+    co_return (co_await context.remote<bank>(next).charge(0)).has_value();
+  }
+  hanse::engine_context context;
+  hanse::identity next;
+};
+
 TEST_CASE_FIXTURE(three_nodes, "handlers start in the order of their messages, and others run while one waits") {
   const auto handle = far<waiter>(bank_id);
   handle.step("a", 2'000).send();
@@ -154,17 +164,9 @@ TEST_CASE("a handler keeps its trace through a wait, and a handler beside it sta
   hanse::test::world w{hanse::test::seed()};
   std::vector<hanse::trace_id> traces;
   w.observe([&](const hanse::test::sighting& s) {
-    if (s.what == decltype(s.what)::sent && s.message.protocol.name == "bank" && s.node == "b")
+    if (s.what == decltype(s.what)::sent && s.message.protocol.name == "bank" && s.node == "b" && s.peer == "c")
       traces.push_back(s.message.trace);
   });
-  struct relay {
-    hanse::task<bool> charge(std::int64_t amount) const {
-      co_await hanse::sleep_for(std::chrono::milliseconds{amount});
-      co_return (co_await context.remote<bank>(next).charge(0)).has_value();
-    }
-    hanse::engine_context context;
-    hanse::identity next;
-  };
   w.start("a");
   const auto last = w.start("c").spawn_engine<bank, slow_bank>({})->id;
   const auto first = w.start("b").spawn_engine<bank, relay>({}, last)->id;
@@ -208,6 +210,9 @@ TEST_CASE_FIXTURE(three_nodes, "a deferred result answers callers and wakes task
   CHECK(ask(handle.peek()) == 7);
   CHECK(ask(handle.forward(1)));
   CHECK(w.ask(handle.forward(-1)).code() == hanse::errc::bad_value);
+  const auto late = w.ask(handle.forward(60'000));
+  CHECK(late.outcome() == hanse::request_outcome::in_doubt);
+  CHECK(late.error().detail.contains("timed_out"));
 }
 
 TEST_CASE_FIXTURE(three_nodes, "a task awaits the operations of a domain, also long after they have finished") {

@@ -46,7 +46,7 @@ struct bank {
 using shop::three_nodes;
 
 TEST_CASE_FIXTURE(three_nodes, "a typed actor calls a class, which calls a typed actor, on one node and across three") {
-  for (const auto [caller, callee] : {std::pair{"a", "c"}, std::pair{"b", "b"}}) {
+  for (const auto& [caller, callee] : {std::pair{"a", "c"}, std::pair{"b", "b"}}) {
     const auto handle = w[caller].remote<stock_actor>(spawn<shop::stock>("b", spawn<bank_actor, bank>(callee)));
     CHECK(w.ask<bool>(handle, reserve_atom_v, lot{"tea"}).value());
     CHECK_FALSE(w.ask<bool>(handle, reserve_atom_v, lot{"tea", 2}).value());

@@ -33,6 +33,22 @@ struct crate {
   HANSE_FIELDS(content)
 };
 
+struct term;
+struct sum {
+  std::vector<term> terms;
+  HANSE_FIELDS(terms)
+};
+struct term {
+  std::variant<std::int64_t, sum> default_;
+  HANSE_FIELDS(default_)
+};
+
+struct eraser {
+  static constexpr auto protocol = "eraser/1.0";
+  void delete_(term);
+  HANSE_METHODS(delete_)
+};
+
 namespace {
 struct hidden {
   int number = 0;
@@ -58,9 +74,8 @@ struct desk {
 const parcel example{grade::fine, lot{"tea", 2}, {{grade::plain, gift{"card"}, {}, {}}}, {}};
 
 template <class T>
-hanse::expected<T> from_json(std::string_view json) {
-  HANSE_TRY(const auto body, hanse::internal::body_of_json(json));
-  HANSE_TRY(auto read, hanse::decode_body<T>(body));
+hanse::expected<T> read_as(const auto& written) {
+  HANSE_TRY(auto read, hanse::decode_body<T>(*hanse::encode_body(written)));
   return std::get<0>(std::move(read));
 }
 
@@ -69,17 +84,17 @@ TEST_CASE_FIXTURE(three_nodes, "structs, enums, variants and containers travel w
 }
 
 TEST_CASE("only an optional field may be absent, and a writer sends it even if it has its default") {
-  CHECK(*from_json<lot>(R"({"product": "tea"})") == lot{"tea", 1});
-  CHECK(*from_json<lot>(R"(["tea"])") == lot{"tea", 1});
-  CHECK(from_json<lot>(R"({"count": 2})").error().detail.contains("product"));
-  CHECK(*hanse::encode_body(lot{"tea", 1}) == *hanse::internal::body_of_json(R"(["tea", 1])"));
+  CHECK(*hanse::read_parameters<lot>(R"({"product": "tea"})") == lot{"tea", 1});
+  CHECK(*read_as<lot>(std::tuple{std::string{"tea"}}) == lot{"tea", 1});
+  CHECK(hanse::read_parameters<lot>(R"({"count": 2})").error().detail.contains("product"));
+  CHECK(*hanse::encode_body(lot{"tea", 1}) == *hanse::encode_body(std::tuple{std::string{"tea"}, 1}));
 }
 
 TEST_CASE("an enum is read from its number or its name, and from nothing else") {
-  CHECK(*from_json<grade>("5") == grade::fine);
-  CHECK(*from_json<grade>(R"("fine")") == grade::fine);
-  CHECK_FALSE(from_json<grade>("4"));
-  CHECK_FALSE(from_json<grade>(R"("coarse")"));
+  CHECK(*read_as<grade>(5) == grade::fine);
+  CHECK(*read_as<grade>(std::string{"fine"}) == grade::fine);
+  CHECK_FALSE(read_as<grade>(4));
+  CHECK_FALSE(read_as<grade>(std::string{"coarse"}));
 }
 
 TEST_CASE("CAF's own inspectors take these types") {
@@ -106,6 +121,13 @@ TEST_CASE_FIXTURE(three_nodes, "the description of a class has its methods, fiel
   const auto text = hanse::internal::describe_handlers(hanse::handlers_of<stock>(), &w.actors());
   CHECK(text.contains(R"x("text":"(\"reserve\", shop::lot{product: text, count?: int64}) -> (bool)")x"));
   CHECK(text.contains(R"("fallback":1)"));
+}
+
+TEST_CASE_FIXTURE(three_nodes, "structs may contain each other, and a name drops its final underscore") {
+  const auto read = read_as<term>(term{sum{{term{7}}}});
+  CHECK(std::get<std::int64_t>(std::get<sum>(read->default_).terms.at(0).default_) == 7);
+  const auto text = hanse::internal::describe_handlers(hanse::handlers_of<eraser>(), &w.actors());
+  CHECK(text.contains(R"((\"delete\", shop::values::term{default: )"));
 }
 
 TEST_CASE_FIXTURE(three_nodes, "a registry passes a class its parameters, and refuses a misspelt one") {
