@@ -7,42 +7,28 @@
 #include <iostream>
 #include <set>
 
-// clang-format off
-CAF_BEGIN_TYPE_ID_BLOCK(approval, caf::first_custom_type_id)
-  CAF_ADD_ATOM(approval, board, approve_atom)
-  CAF_ADD_ATOM(approval, board, approved_atom)
-CAF_END_TYPE_ID_BLOCK(approval)
+struct approver {
+  static constexpr auto protocol = "approver/1.0";
 
-using approver_actor = caf::typed_actor<
-    caf::result<void>(board::approve_atom, std::string),   // approve this expense of the caller
-    caf::result<bool>(board::approved_atom, std::string)>; // did you approve that?
-HANSE_PROTOCOL(approver_actor, "approver/1.0")
-
-struct approver_engine {
-  approver_engine(approver_actor::pointer self, hanse::engine_context context) : self(self), context(context) {}
-  approver_actor::behavior_type make_behavior() {
-    return {
-        [this](board::approve_atom, const std::string& what) -> caf::result<void> {
-          if (hanse::caller(self).id == context.self()) // known by its signature
-            return caf::make_error(caf::sec::invalid_argument, "members may not approve their own expenses");
-          approved.insert(what);
-          return caf::unit;
-        },
-        [this](board::approved_atom, const std::string& what) { return approved.contains(what); },
-    };
+  /// Approves this expense of the caller, who is known by its signature.
+  hanse::expected<hanse::unit> approve(const std::string& what) {
+    if (hanse::caller().id == context.self())
+      return hanse::error{hanse::errc::permission_denied, "members may not approve their own expenses"};
+    expenses.insert(what);
+    return hanse::ok();
   }
-  approver_actor::pointer self;
+  bool approved(const std::string& what) const { return expenses.contains(what); }
+  HANSE_METHODS(approve, approved)
+
   hanse::engine_context context;
-  std::set<std::string> approved;
+  std::set<std::string> expenses = {};
 };
-// clang-format on
 
 const std::vector<std::string> names{"alice", "bob", "carol"};
 
 int main() {
-  hanse::system_config<caf::id_block::approval> config;
+  hanse::system_config<> config;
   caf::actor_system system{config};
-  caf::scoped_actor self{system};
 
   hanse::system_random random;
   std::vector<hanse::key_pair> keys; // of the members' engines
@@ -60,9 +46,9 @@ int main() {
     nodes.push_back(std::move(*node));
   }
 
-  std::vector<approver_actor> members;
+  std::vector<hanse::remote<approver>> members;
   for (std::size_t i = 0; i < names.size(); ++i) {
-    auto engine = nodes[i]->spawn_engine<approver_actor, approver_engine>({.name = names[i], .key = keys[i]});
+    auto engine = nodes[i]->spawn_engine<approver>({.name = names[i], .key = keys[i]});
     if (!engine) return std::cerr << to_string(engine.error()) << std::endl, 1;
     members.push_back(engine->handle);
     for (std::size_t j = 0; j < i; ++j)
@@ -71,21 +57,18 @@ int main() {
   // A message to a group goes only to members that the sender knows, so we wait until each node knows all of them.
   for (auto& node : nodes)
     for (auto& key : keys)
-      self->request(node->remote<approver_actor>(key.identity()), std::chrono::seconds{20}, board::approved_atom_v, "")
-          .receive([](bool) {}, [](const caf::error& why) { std::cerr << to_string(why) << std::endl; });
+      if (const auto answer = node->remote<approver>(key.identity()).approved("").get(); !answer)
+        std::cerr << to_string(answer.error()) << std::endl;
 
   auto ask = [&](std::size_t who, const std::string& what) {
     // A handle to a group is like one to an engine. Its members have 5 s to agree.
-    auto approver = nodes[who]->remote<approver_actor>(board, {.ttl_ms = 5000}, keys[who].identity());
-    self->request(approver, std::chrono::seconds{20}, board::approve_atom_v, what)
-        .receive([&] { std::cout << what << ": approved by"; },
-                 [&](const caf::error& why) {
-                   if (why != hanse::errc::threshold_not_met) std::cerr << to_string(why) << std::endl;
-                   std::cout << what << ": not approved, only by";
-                 });
+    const auto granted =
+        nodes[who]->remote<approver>(board, {.ttl_ms = 5000}, keys[who].identity()).approve(what).get();
+    if (!granted && granted.code() != hanse::errc::threshold_not_met)
+      std::cerr << to_string(granted.error()) << std::endl;
+    std::cout << what << (granted ? ": approved by" : ": not approved, only by");
     for (std::size_t i = 0; i < names.size(); ++i)
-      self->request(members[i], std::chrono::seconds{10}, board::approved_atom_v, what)
-          .receive([&](bool yes) { std::cout << (yes ? " " + names[i] : ""); }, [](const caf::error&) {});
+      if (const auto yes = members[i].approved(what).get(); yes && *yes) std::cout << ' ' << names[i];
     std::cout << std::endl;
   };
   ask(0, "a train to Lisbon"); // alice refuses her own request, so it needs the other two

@@ -13,17 +13,19 @@
 #include <cctype>
 #include <iostream>
 
-using chat_actor = caf::typed_actor<caf::result<void>(std::string, std::string)>; // a name, and a line
+// [events]
+struct chat_events {
+  void say(std::string name, std::string text);
+  HANSE_METHODS(say)
+};
+// [events]
 
-/// Prints the messages. Authors choose their names, but not their identities, which sign the events.
-chat_actor::behavior_type window(chat_actor::pointer self) {
-  return {[self](const std::string& name, const std::string& text) {
-    auto line = name + '/' + to_short_string(hanse::caller(self).id) + ' ' + text;
-    std::ranges::replace_if(
-        line, [](unsigned char c) { return std::iscntrl(c); }, '?'); // for the terminal
-    std::cout << line << std::endl;
-  }};
-}
+/// Prints a message. Authors choose their names, but not their identities, which sign the events.
+const auto show = [](const std::string& name, const std::string& text) {
+  auto line = name + '/' + to_short_string(hanse::caller().id) + ' ' + text;
+  std::ranges::replace_if(line, [](unsigned char c) { return std::iscntrl(c); }, '?'); // for the terminal
+  std::cout << line << std::endl;
+};
 
 /// Errors: those of its steps.
 hanse::expected<hanse::unit> chat(caf::actor_system& system, const std::string& name, const std::string& address,
@@ -33,13 +35,13 @@ hanse::expected<hanse::unit> chat(caf::actor_system& system, const std::string& 
   if (ticket.empty())
     std::cout << "others join with: group_chat --ticket " << domain.ticket() << " --name NAME" << std::endl;
   // [room]
-  const auto room = domain.topic<chat_actor>("room");
-  HANSE_CHECK(room.subscribe(system.spawn(window), {.history = 20}));
-  HANSE_CHECK(room.publish(name, ticket.empty() ? "opened the room" : "joined"));
+  const auto room = domain.topic<chat_events>("room");
+  HANSE_CHECK(room.subscribe(show, {.history = 20}));
+  HANSE_CHECK(room.publish<&chat_events::say>(name, ticket.empty() ? "opened the room" : "joined"));
   // [room]
   for (std::string line; std::getline(std::cin, line);)
-    if (!line.empty()) HANSE_CHECK(room.publish(name, "says: " + line));
-  HANSE_CHECK(room.publish(name, "left"));
+    if (!line.empty()) HANSE_CHECK(room.publish<&chat_events::say>(name, "says: " + line));
+  HANSE_CHECK(room.publish<&chat_events::say>(name, "left"));
   return ticket.empty() ? hanse::ok() : domain.leave(); // the introducer stays a member
 }
 

@@ -6,24 +6,15 @@
 #include <fstream>
 #include <iostream>
 
-// clang-format off
 // [notary]
-CAF_BEGIN_TYPE_ID_BLOCK(notaries, caf::first_custom_type_id)
-  CAF_ADD_TYPE_ID(notaries, (hanse::signed_value<std::string>))
-CAF_END_TYPE_ID_BLOCK(notaries)
-
-using notary_actor = caf::typed_actor<caf::result<hanse::signed_value<std::string>>(std::string)>;
-HANSE_PROTOCOL(notary_actor, "notary/1.0")
-
 struct notary {
-  notary(notary_actor::pointer, hanse::engine_context c) : context(std::move(c)) {}
-  notary_actor::behavior_type make_behavior() {
-    return {[this](const std::string& deed) { return context.sign(deed, "land registry"); }};
-  }
+  static constexpr auto protocol = "notary/1.0";
+  hanse::signed_value<std::string> witness(const std::string& deed) { return context.sign(deed, "land registry"); }
+  HANSE_METHODS(witness)
+
   hanse::engine_context context;
 };
 // [notary]
-// clang-format on
 
 hanse::expected<hanse::bytes> countersign(caf::actor_system& system) {
   // [use]
@@ -32,20 +23,13 @@ hanse::expected<hanse::bytes> countersign(caf::actor_system& system) {
   HANSE_CHECK(buyer->add(office->ticket()));
   HANSE_CHECK(office->add(buyer->ticket()));
   std::vector<hanse::identity> notaries;
-  for (int i = 0; i < 4; ++i) notaries.push_back(office->spawn_engine<notary_actor, notary>({})->id);
+  for (int i = 0; i < 4; ++i) notaries.push_back(office->spawn_engine<notary>({})->id);
   HANSE_TRY(const auto chamber, hanse::signer_group::quorum_of(notaries)); // three of four
 
   hanse::collector<std::string> signatures{chamber, "land registry"};
-  caf::scoped_actor self{system};
   for (const auto& id : {notaries[0], notaries[1], notaries[3]}) {
-    const auto signer = buyer->remote<notary_actor>(id);
-#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
-    auto request = self->mail("Plot 7 belongs to Ada").request(signer, std::chrono::seconds{10});
-#else // CAF 0.18
-    auto request = self->request(signer, std::chrono::seconds{10}, "Plot 7 belongs to Ada");
-#endif
-    std::move(request).receive([&](const hanse::signed_value<std::string>& deed) { signatures.add(deed); },
-                               [](const caf::error& why) { std::cout << to_string(why) << '\n'; });
+    HANSE_TRY(const auto signature, buyer->remote<notary>(id).witness("Plot 7 belongs to Ada").get());
+    signatures.add(signature);
   }
   const auto certificate = signatures.certificate();
   if (!certificate) return hanse::errc::threshold_not_met;
@@ -59,7 +43,7 @@ hanse::expected<hanse::bytes> countersign(caf::actor_system& system) {
 }
 
 int main(int argc, char** argv) {
-  hanse::system_config<caf::id_block::notaries> config;
+  hanse::system_config<> config;
   caf::actor_system system{config};
   const auto file = countersign(system);
   if (!file) std::cerr << to_string(file.error()) << '\n';

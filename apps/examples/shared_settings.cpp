@@ -4,24 +4,26 @@
 
 #include <iostream>
 
-using lamp_actor = caf::typed_actor<caf::result<std::string>(caf::get_atom)>;
-HANSE_PROTOCOL(lamp_actor, "lamp/1.0")
-
 // [engine]
 /// Joins a domain, takes its colour from there, and reports what it shows.
-struct lamp_engine {
-  lamp_engine(lamp_actor::pointer self, const hanse::engine_context& context, const std::string& ticket) {
-    context.join(self, ticket).then([this](const hanse::async_domain& lab) {
-      lab.watch("lamp/colour", [this, lab](const hanse::value_change& change) {
-        colour = change.value.value_or("off");
-        lab.set("lamp/shows", colour);
-      });
+class lamp {
+public:
+  static constexpr auto protocol = "lamp/1.0";
+  lamp(const hanse::engine_context& context, const std::string& ticket) { context.start(follow(context, ticket)); }
+  std::string colour() const { return colour_; }
+  HANSE_METHODS(colour)
+
+private:
+  hanse::task<hanse::expected<hanse::unit>> follow(hanse::engine_context context, std::string ticket) {
+    HANSE_CO_TRY(const auto lab, co_await context.join(ticket));
+    lab.watch("lamp/colour", [this, lab](const hanse::value_change& change) {
+      colour_ = change.value.value_or("off");
+      lab.set("lamp/shows", colour_);
     });
+    co_return hanse::ok();
   }
-  lamp_actor::behavior_type make_behavior() {
-    return {[this](caf::get_atom) { return colour; }};
-  }
-  std::string colour = "off";
+
+  std::string colour_ = "off";
 };
 // [engine]
 
@@ -31,7 +33,7 @@ hanse::expected<hanse::unit> run(caf::actor_system& system) {
   // [values]
   HANSE_TRY(auto lab, desk->create_domain("lab"));
   HANSE_CHECK(lab.set("lamp/colour", "red"));
-  HANSE_CHECK((hall->spawn_engine<lamp_actor, lamp_engine>({}, lab.ticket())));
+  HANSE_CHECK(hall->spawn_engine<lamp>({}, lab.ticket()));
   HANSE_TRY(auto shown, lab.await_value("lamp/shows"));
   HANSE_TRY(auto keys, lab.keys("lamp/"));
   // [values]

@@ -6,7 +6,12 @@
 #include <future>
 #include <iostream>
 
-using news_actor = caf::typed_actor<caf::result<void>(std::string)>;
+// [news]
+struct news {
+  void headline(std::string line);
+  HANSE_METHODS(headline)
+};
+// [news]
 
 /// Ends at the first step that fails, and returns its error.
 hanse::expected<hanse::unit> run(caf::actor_system& system, const std::filesystem::path& folder,
@@ -18,8 +23,8 @@ hanse::expected<hanse::unit> run(caf::actor_system& system, const std::filesyste
   HANSE_TRY(auto lab, alice->create_domain("lab"));
   HANSE_TRY(auto bobs_lab, bob->join(lab.ticket()));
   HANSE_TRY(auto carols_lab, carol->join(lab.ticket()));
-  HANSE_CHECK(bobs_lab.topic<news_actor>("news").subscribe([&](const std::string& line) { heard.set_value(line); }));
-  HANSE_CHECK(carols_lab.topic<news_actor>("news").publish("hello"));
+  HANSE_CHECK(bobs_lab.topic<news>("news").subscribe([&](const std::string& line) { heard.set_value(line); }));
+  HANSE_CHECK(carols_lab.topic<news>("news").publish<&news::headline>("hello"));
   std::cout << "bob hears: " << heard.get_future().get() << '\n';
   HANSE_TRY(auto capability, lab.put_file(folder / "data.txt"));
   HANSE_CHECK(carols_lab.get_file(capability, folder / "copy.txt"));

@@ -51,12 +51,14 @@ nav:
           - guide/tutorial.md
           - guide/python.md
           - guide/engines.md
+          - guide/waiting.md
           - how/identities.md
           - guide/access-control.md
           - guide/testing.md
           - guide/recall.md
       - Further chapters:
           - guide/examples.md
+          - guide/typed-actors.md
           - guide/embedding.md
           - guide/middleman.md
           - guide/plugins.md

@@ -49,7 +49,6 @@ struct voter {
   voter(voter_actor::pointer self, hanse::durable_context context, hanse::signer_group replicas, std::string opinion)
       : self(self), context(std::move(context)), replicas(std::move(replicas)), opinion(std::move(opinion)) {}
 
-  // [collect]
   void on_vote(const hanse::signed_value<vote>& v) {
     const auto key = hanse::numbered_key("votes/", v->round);
     auto votes = context.store().get(key, hanse::collector<vote>{replicas, "chain 1"});
@@ -57,9 +56,7 @@ struct voter {
     for (const auto& proof : votes.conflicts()) context.event("equivocation", {{"by", to_string(proof.signer())}});
     if (votes.accepts(v)) context.store().put(key, votes);
   }
-  // [collect]
 
-  // [certify]
   void poll(const std::string& subject) {
     context.certify<std::string, voter_actor>(self, replicas, think_atom_v, subject)
         .then(
@@ -70,7 +67,6 @@ struct voter {
               context.event("no_agreement", {{"why", to_string(why)}});
             });
   }
-  // [certify]
 
   voter_actor::behavior_type make_behavior() {
     return {

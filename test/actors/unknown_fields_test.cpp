@@ -7,7 +7,6 @@
 
 namespace earlier {
 
-// [lot]
 struct lot {
   std::string product;
   hanse::unknown_fields unknown;
@@ -17,7 +16,6 @@ template <class Inspector>
 bool inspect(Inspector& f, lot& x) {
   return f.object(x).fields(f.field("product", x.product), f.field("unknown", x.unknown));
 }
-// [lot]
 
 } // namespace earlier
 

@@ -53,6 +53,11 @@ def undeclared(snippet: str, headers: set[str]) -> set[str]:
     return {*re.findall(r"\bhanse::(?:test::|sim::)?(\w+)", code), *re.findall(r"\bHANSE_\w+", code), *(methods - FOREIGN_METHODS)} - declared
 
 
+def methods_listed_in(path: str) -> set[str]:
+    """Returns the handlers of the engines in a file. Hanse may use their names, too."""
+    return {name for names in re.findall(r"HANSE_METHODS\((.*?)\)", text_of(path), re.S) for name in re.findall(r"\w+", names)}
+
+
 def problems_of(page: str, match: re.Match[str]) -> Iterator[str]:
     path, name, snippet = match.groups()
     if f"// [{name}]" not in ONLY_CAF_1.sub("", (ROOT / path).read_text()) or NAMES_OF_CAF_1.search(
@@ -61,7 +66,7 @@ def problems_of(page: str, match: re.Match[str]) -> Iterator[str]:
     headers = {PUBLIC[header] for header in re.findall(r"<hanse/(\S+?)>", page[:match.end()]) if header in PUBLIC}
     if not headers:
         yield "needs a header; name it on the page, as in `<hanse/hanse.hpp>`"
-    elif missing := undeclared(snippet, headers):
+    elif missing := undeclared(snippet, headers) - methods_listed_in(path):
         yield f"uses {', '.join(sorted(missing))}, which no header declares that the page has named"
 
 

@@ -1,4 +1,4 @@
-// A durable account, as docs/guide/durable.md shows it.
+// A durable account that is a typed actor.
 #pragma once
 
 #include <hanse/hanse.hpp>
@@ -26,7 +26,6 @@ HANSE_PROTOCOL(accounts::account_actor, "account/1.0")
 
 namespace accounts {
 
-// [account]
 struct bank_account {
   bank_account(account_actor::pointer self, hanse::durable_context context) : self(self), context(std::move(context)) {}
 
@@ -57,6 +56,5 @@ struct bank_account {
   account_actor::pointer self;
   hanse::durable_context context;
 };
-// [account]
 
 } // namespace accounts

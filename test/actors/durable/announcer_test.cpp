@@ -8,7 +8,6 @@ namespace announcer_test {
 
 using news_actor = caf::typed_actor<caf::result<void>(std::string)>;
 
-// [announcer]
 struct announcer {
   announcer(announcer_actor::pointer self, const hanse::durable_context& context) {
     context.domain(self, "lab").then([this](const hanse::async_domain& lab) { news = lab.topic<news_actor>("news"); });
@@ -18,7 +17,6 @@ struct announcer {
   }
   std::optional<hanse::async_topic<news_actor>> news;
 };
-// [announcer]
 
 /// Answers whether it has its domain, or the error that it has got instead.
 template <class Context>

@@ -8,7 +8,6 @@
 namespace durable_test {
 namespace {
 
-// [parameters]
 struct voter {
   struct parameters {
     std::string motto;
@@ -27,7 +26,6 @@ struct voter {
 
   static scripted_actor::behavior_type make_behavior();
 };
-// [parameters]
 
 scripted_actor::behavior_type voter::make_behavior() {
   return {[](run_atom, const std::string& word) { return word; }, [](const std::string&) {}};

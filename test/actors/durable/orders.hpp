@@ -1,9 +1,8 @@
-// Orders that ask a stock and a bank, as docs/guide/objects.md shows them.
+// Orders that ask a stock and a bank, as typed actors.
 #pragma once
 
 #include <hanse/hanse.hpp>
 
-// [interfaces]
 CAF_BEGIN_TYPE_ID_BLOCK(shop, caf::first_custom_type_id + 200)
 CAF_ADD_ATOM(shop, shop, place_atom)
 CAF_ADD_ATOM(shop, shop, settle_atom)
@@ -17,11 +16,9 @@ using supply_actor = caf::typed_actor<caf::result<bool>(take_atom, std::string k
 
 HANSE_PROTOCOL(shop::order_actor, "order/1.0")
 HANSE_PROTOCOL(shop::supply_actor, "supply/1.0")
-// [interfaces]
 
 namespace shop {
 
-// [supply]
 struct supply {
   supply(supply_actor::pointer, const hanse::durable_context&) {}
 
@@ -33,9 +30,7 @@ struct supply {
     });
   }
 };
-// [supply]
 
-// [orders]
 struct order {
   bool is_open = false;
   hanse::promise<bool> caller;
@@ -65,6 +60,5 @@ struct orders {
 
   std::map<std::string, hanse::identity> peers;
 };
-// [orders]
 
 } // namespace shop

@@ -9,10 +9,7 @@ namespace durable_test {
 namespace {
 
 auto spawn_savings(hanse::node& node) {
-  // [spawn]
-  auto made = node.spawn_engine<account_actor, bank_account>({.name = "savings"});
-  // [spawn]
-  return made;
+  return node.spawn_engine<account_actor, bank_account>({.name = "savings"});
 }
 
 /// Runs a program with one real node several times.

@@ -256,18 +256,14 @@ TEST_CASE("a trace follows a workflow through its continuations") {
 
   const auto other =
       w.call<bool>(client.remote<order_actor>(orders_id), place_atom_v, std::string{"b"}, std::int64_t{5});
-  // [traced]
   const auto traced_orders = client.remote<order_actor>(orders_id, {.traced = true});
-  // [traced]
   CHECK(w.ask<bool>(traced_orders, place_atom_v, std::string{"a"}, std::int64_t{3}).value());
   REQUIRE(w.run_until([&] { return other->has_value(); }));
 
-  // [steps]
   const auto trace = client.services().newest_traces(1).at(0).trace;
   std::vector<std::string> calls;
   for (const auto& step : server.services().trace_of(trace))
     if (step.event == "post" && step.kind == "request") calls.push_back(to_string(step.protocol));
-  // [steps]
   CHECK(calls == std::vector<std::string>(3, "supply/1.0"));
   const auto handled = steps_of(server, trace, "deliver", orders_id).at(0);
   for (const auto& step : steps_of(server, trace, "post", stock_id)) CHECK(step.parent_span == handled.receiver_span);

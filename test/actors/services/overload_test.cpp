@@ -251,7 +251,6 @@ TEST_CASE("at ten times its capacity, an engine that refuses late requests answe
   }
 }
 
-// [relay]
 struct relay_engine {
   static constexpr bool refuses_late_requests = true;
 
@@ -271,7 +270,6 @@ struct relay_engine {
   tally_actor::pointer self;
   tally_actor next;
 };
-// [relay]
 
 TEST_CASE("a handler reads its caller's deadline and passes it on, although the clocks differ") {
   int answered = 0;
