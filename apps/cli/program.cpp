@@ -1,9 +1,14 @@
 // Puts the subcommands together and parses the command line with CLI11.
+#include "hanse/cli/program.hpp"
+
+#include "hanse/actors/base/machine.hpp"
 #include "hanse/cli/arguments.hpp"
 #include "hanse/cli/command.hpp"
 #include "hanse/cli/contracts/interface_command.hpp"
 #include "hanse/cli/http/http_command.hpp"
 #include "hanse/cli/sim/shards.hpp"
+#include "hanse/lab/platforms/host_deployment.hpp"
+#include "hanse/lab/platforms/standard_machine.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/terminal_text.hpp"
 #include "hanse/text/text_file.hpp"
@@ -12,6 +17,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <iostream>
 #include <nlohmann/json.hpp>
 #include <poll.h>
 #include <unistd.h>
@@ -107,6 +113,18 @@ void check_output(command_context& c) {
              "       Is the disk full (df -h)? The command itself may have taken effect.\n";
 }
 
+/// Returns whether the command line runs users' engines in the simulator of this process.
+bool simulates(const std::vector<std::string_view>& words) {
+  const auto is_simulation = [](std::string_view group, std::string_view command) {
+    return group == "sim" && (command == "run" || command == "search" || command == "compare");
+  };
+  const auto asks_for_processes = [](std::string_view word) {
+    return word == "--processes" || word.starts_with("--hosts");
+  };
+  return std::ranges::adjacent_find(words, is_simulation) != words.end() &&
+         std::ranges::none_of(words, asks_for_processes);
+}
+
 } // namespace
 
 int run_program(int argc, const char* const* argv, std::ostream& out, std::ostream& err) {
@@ -145,6 +163,14 @@ int run_program(int argc, const char* const* argv, std::ostream& out, std::ostre
   run_command(program, context, argc, argv);
   check_output(context);
   return context.exit_code;
+}
+
+int start_program(int argc, char** argv) {
+  if (simulates({argv, argv + argc})) move_to_standard_machine(argv);
+  restore_host_libraries();
+  (void)std::signal(SIGCHLD, SIG_DFL); // if the parent has ignored it, children would leave no status
+  keep_freed_memory();                 // also for commands that start no node
+  return run_program(argc, argv, std::cout, std::cerr);
 }
 
 } // namespace hanse::app
