@@ -45,10 +45,12 @@ endif()
 set(HANSE_QUICKEST $<IF:$<CXX_COMPILER_ID:GNU>,-Og,-O0>) # with -O0, GCC takes longer, because it emits every small function
 
 # The precompiled headers.
-set(HANSE_HEADERS_standard algorithm array chrono deque filesystem functional map memory mutex optional set span sstream string
-  unordered_map variant vector)
-set(HANSE_HEADERS_program CLI/CLI.hpp nlohmann/json.hpp hanse/lab/plan/plan.hpp hanse/text/json/json_document.hpp)
-set(HANSE_HEADERS_actors hanse/hanse.hpp hanse/actors/node_parts.hpp)
+set(common_templates ${CMAKE_CURRENT_LIST_DIR}/common_templates.hpp)
+set(HANSE_HEADERS_standard algorithm array chrono cmath deque filesystem functional list map memory mutex optional set span sstream
+  string unordered_map variant vector ${common_templates})
+set(HANSE_HEADERS_program chrono future CLI/CLI.hpp nlohmann/json.hpp hanse/lab/plan/plan.hpp hanse/text/json/json_document.hpp
+  ${common_templates})
+set(HANSE_HEADERS_actors hanse/hanse.hpp hanse/actors/node_parts.hpp hanse/transport/router/router.hpp ${common_templates})
 
 # hanse_precompile(NAME) defines the target hanse_precompiled_NAME.
 function(hanse_precompile name)

@@ -33,6 +33,7 @@ if(NOT CAF_VERSION VERSION_LESS 1 OR NOT CAF_VERSION) # a bundled CAF may not te
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   target_compile_options(hanse_build_options INTERFACE -Wno-c2y-extensions) # CAF's macros use __COUNTER__
+  target_compile_options(hanse_build_options INTERFACE -fno-unique-section-names) # each would repeat a function's long name
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # GCC is quicker if it makes no functions of std::move and its like, and collects its garbage only beyond 1 GB.
