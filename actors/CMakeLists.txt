@@ -4,9 +4,6 @@ hanse_layer(actors
   USES hanse::transport hanse::domains hanse::protocols CAF::core Threads::Threads
   USES_PRIVATE SQLite3::SQLite3 ${CMAKE_DL_LIBS})
 target_link_libraries(hanse_actors PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # only headers
-if(HANSE_QUICK_LIBRARIES) # it registers all message types, which takes as long as a small unit
-  set_source_files_properties(node.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-endif()
 
 if(HANSE_TYPE_ID_START)
   target_compile_definitions(hanse_actors PUBLIC HANSE_TYPE_ID_START=${HANSE_TYPE_ID_START})

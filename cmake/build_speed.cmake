@@ -21,7 +21,7 @@ find_program(HANSE_BASH bash)
 if(HANSE_FLOCK AND HANSE_BASH AND EXISTS /proc/meminfo)
   set(unit_mib 3400) # the largest unit, optimised by GCC
   if(HANSE_QUICK_BUILD AND HANSE_QUICK_LIBRARIES STREQUAL ".*" OR NOT CMAKE_UNITY_BUILD)
-    set(unit_mib 1800)
+    set(unit_mib 2400)
   endif()
   list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${HANSE_BASH} ${CMAKE_CURRENT_LIST_DIR}/fit_jobs.sh ${unit_mib} ${PROJECT_BINARY_DIR}/turns)
 endif()
@@ -96,6 +96,9 @@ function(hanse_compile_quickly)
     endif()
     target_precompile_headers(${target} REUSE_FROM hanse_precompiled_${headers})
     target_compile_options(${target} PRIVATE ${HANSE_QUICKEST} -fPIC -pthread) # these must be the flags of the header
+    if(type MATCHES "^(STATIC|OBJECT)_LIBRARY") # the demo waits for these
+      set(files_in_unit 96)
+    endif()
     if(HANSE_QUICK_LIBRARIES)
       set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE ${files_in_unit})
     endif()

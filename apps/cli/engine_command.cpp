@@ -69,7 +69,7 @@ std::string tries_in(const failed_message& m) {
   return "tries: " + std::to_string(m.tries.value_or(0)) + ", the next at " + moment_text(m.next_try_ms.value_or(0));
 }
 
-std::string number_in(const failed_message& m) {
+std::string shown_number(const failed_message& m) {
   if (m.retry_number) return std::to_string(*m.retry_number) + " (set aside)";
   return m.number ? std::to_string(*m.number) : "set aside";
 }
@@ -82,7 +82,7 @@ std::string body_in(const failed_message& m) {
 void print_failed_messages(command_context& c, const engine_set_aside_request::reply& answer) {
   text_table table{{"time", "number", "source", "receiver", "reason", "body"}};
   for (const auto& m : answer.messages)
-    table.add({moment_text(m.at_ms), number_in(m), m.source ? to_string(*m.source) : "",
+    table.add({moment_text(m.at_ms), shown_number(m), m.source ? to_string(*m.source) : "",
                m.receiver ? to_string(*m.receiver) : "", printable(m.reason), body_in(m)});
   table.print_or(c.out, "no dead letters");
 }
@@ -107,7 +107,7 @@ void print_workflows(command_context& c, const engine_waiting_request::reply& an
 void print_object(command_context& c, const engine_object_request::reply& object) {
   c.out << "state: " << to_line(object.named_state.value_or(object.state)) << '\n';
   if (const auto& failed = object.failed)
-    c.out << "is held by the message " << number_in(*failed) << "; " << tries_in(*failed) << "; "
+    c.out << "is held by the message " << shown_number(*failed) << "; " << tries_in(*failed) << "; "
           << printable(failed->reason) << '\n';
   for (const auto& t : object.timers)
     c.out << "timer \"" << printable(t.name) << "\": " << printable(t.handler) << " at " << moment_text(t.due_ms)
