@@ -2,6 +2,7 @@
 // the node's own messages follow the first three (interfaces.hpp).
 #pragma once
 
+#include "hanse/actors/caf_private/type_id_range.hpp"
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/identity.hpp"
 
@@ -9,12 +10,6 @@
 #include <caf/type_id.hpp>
 
 #include <concepts>
-
-// The first id can be moved (CMake: HANSE_TYPE_ID_START), so that a host program keeps its ids; the default leaves 800
-// ids after CAF's own to the host.
-#ifndef HANSE_TYPE_ID_START
-#define HANSE_TYPE_ID_START (caf::first_custom_type_id + 800)
-#endif
 
 CAF_BEGIN_TYPE_ID_BLOCK(hanse_types, HANSE_TYPE_ID_START)
 

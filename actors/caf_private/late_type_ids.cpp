@@ -1,6 +1,9 @@
 // See late_type_ids.hpp.
 #include "hanse/actors/caf_private/late_type_ids.hpp"
 
+#include "hanse/actors/caf_private/type_id_range.hpp"
+
+#include <algorithm>
 #include <stdexcept>
 
 namespace hanse::internal {

@@ -2,12 +2,10 @@
 // loaded. Only names travel between nodes, so two processes need not agree on the ids.
 #pragma once
 
-#include "hanse/actors/base/type_ids.hpp"
-
 #include <caf/detail/make_meta_object.hpp>
+#include <caf/type_id.hpp>
 #include <caf/type_id_list.hpp>
 
-#include <algorithm>
 #include <array>
 #include <variant>
 
@@ -44,7 +42,7 @@ template <class T>
 struct [[gnu::visibility("hidden")]] late_id {
   static constexpr auto name = [] {
     std::array<char, late_name<T>::text().size()> chars{};
-    std::ranges::copy(late_name<T>::text(), chars.begin());
+    late_name<T>::text().copy(chars.data(), chars.size());
     return chars;
   }();
 

@@ -110,6 +110,10 @@ task<caf::message> run_alone(task<T> work) {
 
 #pragma GCC diagnostic pop
 
+/// Returns a copy of the handlers that lasts as long as the process, with these values of `may_wait`.
+std::span<const handler_types> keep_with_waits(std::span<const handler_types> handlers,
+                                               std::initializer_list<bool> waits);
+
 /// The facts about a class that implements an interface.
 template <class Interface, class Class, class Pointers = pointers_t<Interface, Class>>
 struct implementation;
@@ -121,12 +125,8 @@ struct implementation<Interface, Class, pointer_list<Methods...>> {
 
   /// The handlers of the interface, which say whether this class may answer them later.
   [[gnu::visibility("hidden")]] static std::span<const handler_types> handlers() {
-    static const auto all = [] {
-      std::vector copies(std::from_range, handlers_of<Interface>());
-      [[maybe_unused]] auto next = copies.begin();
-      ((next++->may_wait = is_task<returned_by<Methods>> || is_deferred<returned_by<Methods>>), ...);
-      return copies;
-    }();
+    static const auto all = keep_with_waits(handlers_of<Interface>(),
+                                            {(is_task<returned_by<Methods>> || is_deferred<returned_by<Methods>>)...});
     return all;
   }
 };

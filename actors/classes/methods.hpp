@@ -42,7 +42,7 @@ namespace internal {
 
 template <literal Name>
 struct late_name<atom<Name>> {
-  static constexpr std::string text() { return std::string{without_suffix(Name.view())} + "_atom"; }
+  static constexpr std::string text() { return std::string{without_suffix(Name.view())}.append("_atom"); }
 };
 template <class T>
 struct late_name<boxed<T>> {
@@ -207,10 +207,13 @@ using method_t = typename function_parts<Pointer>::template as_method<Name>;
 template <auto Method>
 using method_at = method_t<method_name_v<Method>, decltype(Method)>;
 template <auto Method>
-using owner_of = typename function_parts<decltype(Method)>::owner; // a static method names no class, so cannot be used
+using owner_of = typename function_parts<decltype(Method)>::owner;
+
+template <auto Method>
+concept is_not_static = std::is_member_function_pointer_v<decltype(Method)>; // a static one names no class
 
 template <auto Method, class... Ts>
-concept takes_arguments = std::is_invocable_v<decltype(&method_at<Method>::message), Ts...>;
+concept takes_arguments = is_not_static<Method> && std::is_invocable_v<decltype(&method_at<Method>::message), Ts...>;
 
 /// The member of a handle for one method; remote.hpp defines it.
 template <class Method>

@@ -4,6 +4,7 @@
 #include "hanse/actors/caf_private/late_type_ids.hpp"
 #include "hanse/actors/engine/interface.hpp"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 

@@ -173,6 +173,16 @@ void task_set::end_all() noexcept {
   }
 }
 
+std::span<const handler_types> keep_with_waits(std::span<const handler_types> handlers,
+                                               std::initializer_list<bool> waits) {
+  static std::mutex mutex;
+  static auto& kept = *new std::list<std::vector<handler_types>>; // engines may outlive static objects
+  const std::lock_guard guard{mutex};
+  auto& copies = kept.emplace_back(handlers.begin(), handlers.end());
+  for (std::size_t i = 0; i < waits.size(); ++i) copies[i].may_wait = std::data(waits)[i];
+  return copies;
+}
+
 caf::scheduled_actor& running_engine(std::string_view what) {
   if (const auto* scope = engine_scope::current()) return scope->actor;
   throw std::logic_error{std::format("{} works only in the constructor, a handler or a task of an engine", what)};
