@@ -209,6 +209,38 @@ TEST_CASE("the guide's later struct reads an earlier one, and sends on the field
   CHECK(*hanse::encode_body(std::get<0>(*hanse::decode_body<later::lot>(newest))) == newest);
 }
 
+struct shelf {
+  static constexpr auto protocol = "shelf/1.0";
+  void put(const lot&) { ++lots; }
+  hanse::task<> collapse() {
+    co_await hanse::sleep_for(1s);
+    throw std::runtime_error{"boom"};
+  }
+  int count() const { return lots; }
+  HANSE_METHODS(put, collapse, count)
+
+  int lots = 0;
+};
+
+struct later_shelf {
+  static constexpr auto protocol = "shelf/1.1";
+  void put(later::lot x);
+  HANSE_METHODS(put)
+};
+
+TEST_CASE_FIXTURE(three_nodes, "the guide's later struct reaches an earlier engine, whose node names what it drops") {
+  ask(w["a"].remote<later_shelf>(spawn<shelf>("b")).put({"tea", grade::fine, 2, {}}));
+  CHECK(log.contains("field_dropped"));
+}
+
+TEST_CASE_FIXTURE(three_nodes, "as the guide says, a supervised engine starts again when a task throws after a wait") {
+  const auto id = w["b"].supervise_engine<shelf>(1, {})->id;
+  ask(w["a"].remote<shelf>(id).put({"tea"}));
+  CHECK(w.ask(w["a"].remote<shelf>(id).collapse()).outcome() == hanse::request_outcome::failed);
+  w.run_for(1'000);
+  CHECK(ask(w["a"].remote<shelf>(id).count()) == 0);
+}
+
 TEST_CASE("the guide's bank takes calls and one-way messages, and its errors reach the caller") {
   hanse::test::world w{hanse::test::seed()};
   auto &here = w.start("here"), &there = w.start("there");
