@@ -42,7 +42,7 @@ if(TARGET CAF::core) # a project that includes this one may bundle CAF
   if(hanse_lacks AND NOT hanse_lacks MATCHES "^headers") # the project may name their folders in another way
     list(JOIN hanse_lacks ", " hanse_lacks)
     message(FATAL_ERROR "Hanse cannot use this project's CAF::core, which lacks ${hanse_lacks}. "
-      "Bundle a release of CAF from 0.18.7 to 1.1, except 0.19.5 and 0.19.6.")
+      "Bundle a release of CAF from 0.18.7 to 1.2, except 0.19.5 and 0.19.6.")
   endif()
 else()
   find_package(CAF QUIET COMPONENTS core)
