@@ -22,19 +22,17 @@ BUGS = {
         ('store_.erase("voted_for");', "voted_for_.reset();"),
         ('store_.get("voted_for", sender())', "voted_for_.value_or(sender())"),
         ("  hanse::identity leader_; ", "  std::optional<hanse::identity> voted_for_;\n  hanse::identity leader_; ")],
-    "an answer leaves before the log is durable": [  # the length of the log is stored at the next tick
+    "an answer leaves before the log is durable": [  # the length of the log is stored at the next heartbeat
         ('return store_.get<index_t>("last_index", 0);', 'return length_.value_or(store_.get<index_t>("last_index", 0));'),
         ('store_.put("last_index", i);', "length_ = i;"),
-        ("  void tick() {\n", '  void tick() {\n    if (length_) store_.put("last_index", *std::exchange(length_, {}));\n'),
+        ("sleep_for(heartbeat);", 'sleep_for(heartbeat);\n      if (length_) store_.put("last_index", *std::exchange(length_, {}));'),
         ("  hanse::identity leader_; ", "  std::optional<index_t> length_;\n  hanse::identity leader_; ")],
     "an earlier term's entry commits by counting": [  # the entry that a new leader adds would hide it
         ("if (const auto i = matched[majority() - 1]; log(i).term == term()) apply_up_to(i);",
          "apply_up_to(matched[majority() - 1]);"),
-        ("extend_log({term()});", "replicate_to_all();")],
+        ("extend_log({term()});", "for (auto& [id, other] : others_) replicate(other);")],
     "a stale leader serves reads": [
-        ("    auto answer = self_->make_response_promise",
-         '    if (is_leader() && !e.value) return store_.get<std::int64_t>("value/" + e.key, 0);\n'
-         "    auto answer = self_->make_response_promise")],
+        ("    auto answer = ", '    if (!e.value) return store_.get<std::int64_t>("value/" + e.key, 0);\n    auto answer = ')],
     "the log is not truncated": [
         ("if (++i > last_index() || log(i).term != e.term) write_last(i, e);", "if (++i > last_index()) write_last(i, e);")],
 }

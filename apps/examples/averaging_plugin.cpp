@@ -1,73 +1,58 @@
 // Gossip averaging, after Jelasity, Montresor and Babaoglu (2005). Each node begins with a random number. Once in each
 // cycle, it asks a random peer for its number, and both take the mean of the two. averaging.json measures the variance.
-#include <hanse/actors/base/errors.hpp>
 #include <hanse/actors/plugin.hpp>
 
-CAF_BEGIN_TYPE_ID_BLOCK(averaging_types, caf::first_custom_type_id + 5200)
-CAF_ADD_ATOM(averaging_types, averaging, start_atom)
-CAF_ADD_ATOM(averaging_types, averaging, exchange_atom)
-CAF_END_TYPE_ID_BLOCK(averaging_types)
+#include <stdexcept>
 
 namespace averaging {
 
-using averager_actor = caf::typed_actor<caf::result<void>(start_atom), caf::result<double>(exchange_atom, double)>;
+class averager {
+public:
+  static constexpr auto protocol = "averaging/1.0";
+  static constexpr std::chrono::milliseconds cycle_length{1000};
 
-} // namespace averaging
-
-HANSE_PROTOCOL(averaging::averager_actor, "averaging/1.0")
-
-namespace averaging {
-
-struct averager {
   struct parameters {
     std::uint32_t cycles = 30;
     std::uint32_t report_every = 1; ///< cycles
-
-    friend bool inspect(auto& f, parameters& x) {
-      return f.object(x).fields(
-          f.field("cycles", x.cycles).fallback(30U),
-          f.field("report_every", x.report_every).fallback(1U).invariant([](auto n) { return n > 0; }));
-    }
+    HANSE_OPTIONAL_FIELDS(cycles, report_every)
   };
 
-  static constexpr std::uint64_t cycle_ms = 1000;
-
-  averager(averager_actor::pointer self, hanse::engine_context context, parameters settings)
-      : self(self), context(std::move(context)), settings(settings),
-        value(static_cast<double>(this->context.random().below(1'000'000)) / 1e6) {}
-
-  averager_actor::behavior_type make_behavior() {
-    return {[this](start_atom) { begin_cycle(); },
-            [this](exchange_atom, double theirs) { return std::exchange(value, (value + theirs) / 2); }};
+  averager(hanse::engine_context context, parameters settings) : context_(std::move(context)), settings_(settings) {
+    if (context_.peer_names().empty()) throw std::invalid_argument{"averaging needs \"peers\""};
+    if (settings.report_every == 0) throw std::invalid_argument{"report_every must be at least 1"};
   }
 
+  void start() { context_.start(run_cycles()); }
+  double exchange(double theirs) { return std::exchange(value_, (value_ + theirs) / 2); }
+  HANSE_METHODS(start, exchange)
+
+private:
   /// All nodes begin a cycle at the same instant, and each has its exchange at a random time within the cycle.
-  void begin_cycle() {
-    if (cycle % settings.report_every == 0) context.event("estimate", {{"cycle", cycle}, {"value", value}});
-    if (cycle++ == settings.cycles) return context.event("done");
-    self->run_delayed(std::chrono::milliseconds{context.random().below(cycle_ms * 9 / 10)}, [this] { exchange(); });
-    self->run_delayed(std::chrono::milliseconds{cycle_ms}, [this] { begin_cycle(); });
+  hanse::task<> run_cycles() {
+    for (std::uint32_t cycle = 0;; ++cycle) {
+      if (cycle % settings_.report_every == 0) context_.event("estimate", {{"cycle", cycle}, {"value", value_}});
+      if (cycle == settings_.cycles) co_return context_.event("done");
+      context_.start(exchange_after(std::chrono::milliseconds{context_.random().below(cycle_length.count() * 9 / 10)}));
+      co_await hanse::sleep_for(cycle_length);
+    }
   }
 
-  void exchange() {
-    const auto& names = context.peer_names();
-    if (names.empty()) return self->quit(caf::make_error(caf::sec::runtime_error, "averaging needs \"peers\""));
-    const auto peer = context.peer<averager_actor>(names[context.random().below(names.size())]);
-    // Another exchange may change the value meanwhile. Adding the difference keeps the sum of all values the same.
-    hanse::compat::request(self, *peer, std::chrono::milliseconds{cycle_ms}, exchange_atom_v, value)
-        .then([this, sent = value](double theirs) { value += (theirs - sent) / 2; },
-              [this](const caf::error&) { context.event("missed"); });
+  hanse::task<> exchange_after(std::chrono::milliseconds delay) {
+    co_await hanse::sleep_for(delay);
+    const auto& names = context_.peer_names();
+    const auto peer = context_.peer<averager>(names[context_.random().below(names.size())]);
+    const auto sent = value_;
+    const auto theirs = co_await peer->exchange(sent).within(cycle_length);
+    if (!theirs) co_return context_.event("missed");
+    // Another exchange may have changed the value meanwhile. Adding the difference keeps the sum of all values.
+    value_ += (*theirs - sent) / 2;
   }
 
-  averager_actor::pointer self;
-  hanse::engine_context context;
-  const parameters settings;
-  double value;
-  std::uint32_t cycle = 0;
+  hanse::engine_context context_;
+  const parameters settings_;
+  double value_ = static_cast<double>(context_.random().below(1'000'000)) / 1e6;
 };
 
 } // namespace averaging
 
-HANSE_PLUGIN(caf::id_block::averaging_types, [](hanse::engine_registry& registry) {
-  return registry.add<averaging::averager_actor, averaging::averager>("averaging");
-})
+HANSE_ENGINES(averaging::averager)

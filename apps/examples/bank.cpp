@@ -4,8 +4,6 @@
 #include <hanse/actors/engine_data.hpp>
 #include <hanse/test/world.hpp>
 
-#include <caf/init_global_meta_objects.hpp>
-
 #include <iostream>
 
 namespace {
@@ -21,7 +19,7 @@ constexpr std::uint32_t deadline_ms = 120'000; ///< every node is back long befo
 struct transfer {
   std::string from, to;
   std::uint32_t amount = 0;
-  hanse::test::reply<void> answer = {};
+  hanse::test::later_reply<void> answer = {};
   int teller_incarnation = 0;
 };
 
@@ -66,7 +64,7 @@ private:
   void open(hanse::node& node, const std::string& name) {
     hanse::engine_options options{.name = name, .key = w_.key("account " + name), .advert_version = versions_[name]};
     options.peers = peers_;
-    w_.expect(node.spawn_engine<bank::account_actor, bank::account>(options).has_value(), "an account opens");
+    w_.expect(node.spawn_engine<bank::account>(options).has_value(), "an account opens");
   }
 
   world& w_;
@@ -113,8 +111,8 @@ void money_is_never_made_or_lost(world& w) {
       w.work_for("teller"); // the caller crashes with this node only
       auto& t = transfers[number];
       const auto payer =
-          w["teller"].remote<bank::account_actor>(accounts.id(t.from), {.reliable = true, .ttl_ms = deadline_ms});
-      t.answer = w.call<void>(payer, bank::transfer_atom_v, number, t.to, t.amount);
+          w["teller"].remote<bank::account>(accounts.id(t.from), {.reliable = true, .ttl_ms = deadline_ms});
+      t.answer = w.call(payer.transfer(number, t.to, t.amount));
       t.teller_incarnation = teller_incarnation;
     });
   }
@@ -131,8 +129,6 @@ void money_is_never_made_or_lost(world& w) {
 } // namespace
 
 int main(int argc, char** argv) {
-  hanse::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::bank_types>();
   const std::uint64_t seeds = argc > 1 ? std::stoull(argv[1]) : 10, first = argc > 2 ? std::stoull(argv[2]) : 1;
   if (hanse::test::search(money_is_never_made_or_lost, {.first = first, .seeds = seeds}) != 0) return 1;
   std::cout << "the sum is the same, and each transfer is booked once" << std::endl;

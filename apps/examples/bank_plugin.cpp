@@ -3,6 +3,4 @@
 
 #include <hanse/actors/plugin.hpp>
 
-HANSE_PLUGIN(caf::id_block::bank_types, [](hanse::engine_registry& registry) {
-  return registry.add<bank::account_actor, bank::account>("account");
-})
+HANSE_ENGINES(bank::account)

@@ -3,6 +3,4 @@
 
 #include <hanse/actors/plugin.hpp>
 
-HANSE_PLUGIN(caf::id_block::jolteon_types, [](hanse::engine_registry& registry) {
-  return registry.add<jolteon::replica_actor, jolteon::replica>("jolteon");
-})
+HANSE_ENGINES(jolteon::replica)

@@ -4,8 +4,6 @@
 #include <hanse/actors/engine_data.hpp>
 #include <hanse/test/world.hpp>
 
-#include <caf/init_global_meta_objects.hpp>
-
 #include <iostream>
 
 namespace {
@@ -33,14 +31,14 @@ void start_servers(world& w, const std::shared_ptr<elections>& seen) {
       if (fields["name"] == "voted") seen->votes[{name, fields["term"]}].insert(fields["for"]);
     };
     const auto spawn = [&w, options](hanse::node& node) {
-      w.expect(node.spawn_engine<raft::server_actor, raft::server>(options).has_value(), "a server starts");
+      w.expect(node.spawn_engine<raft::server>(options).has_value(), "a server starts");
     };
     w.start(name, spawn, {.log = hanse::log_level::info, .sink = note_event});
   }
 }
 
-raft::server_actor server_at(world& w, const std::string& name) {
-  return w[name].remote<raft::server_actor>(w.key("raft " + name).identity());
+hanse::remote<raft::server> server_at(world& w, const std::string& name) {
+  return w[name].remote<raft::server>(w.key("raft " + name).identity());
 }
 
 void check_logs(world& w) {
@@ -61,26 +59,26 @@ void servers_agree(world& w) {
   const auto seen = std::make_shared<elections>();
   start_servers(w, seen);
   const auto any_name = [&] { return names[w.random().below(names.size())]; };
-  std::map<std::int64_t, hanse::test::reply<std::int64_t>> puts;
+  std::map<std::int64_t, hanse::test::later_reply<std::int64_t>> puts;
   for (std::int64_t i = 1; i <= puts_per_seed; ++i)
     w.after(w.random().below(faults_ms), [&, i] {
-      if (const auto name = any_name(); w.is_up(name))
-        puts[i] = w.call<std::int64_t>(server_at(w, name), raft::put_atom_v, std::to_string(i), i);
+      if (const auto name = any_name(); w.is_up(name)) puts[i] = w.call(server_at(w, name).put(std::to_string(i), i));
     });
   w.run_with({.partitions = 3, .crashes = 5, .length_min = 10, .length_max = 2'000}, faults_ms);
 
-  const auto ask = [&](auto... request) {
+  const auto ask = [&](auto make_call) {
     for (int attempt = 0; attempt < 60; ++attempt) {
-      const auto answer = w.call<std::int64_t>(server_at(w, any_name()), request...);
+      const auto answer = w.call(make_call(server_at(w, any_name())));
       if (w.run_until([&] { return answer->has_value(); }, 1'000) && **answer) return ***answer;
       w.run_for(500);
     }
     throw hanse::test::failure{"the servers answer when the faults are over"};
   };
-  ask(raft::put_atom_v, std::string{"last"}, std::int64_t{7});
-  w.expect(ask(raft::get_atom_v, std::string{"last"}) == 7, "a get sees the last put");
+  const auto get = [&](const std::string& key) { return ask([&](const auto& server) { return server.get(key); }); };
+  ask([](const auto& server) { return server.put("last", 7); });
+  w.expect(get("last") == 7, "a get sees the last put");
   for (const auto& [i, answer] : puts)
-    if (*answer && **answer) w.expect(ask(raft::get_atom_v, std::to_string(i)) == i, "a confirmed put survives");
+    if (*answer && **answer) w.expect(get(std::to_string(i)) == i, "a confirmed put survives");
   w.run_for(6'000); // until every server has a link to the leader again
   check_logs(w);
   w.expect(!seen->leaders.empty() && !seen->votes.empty(), "servers report their elections");
@@ -91,8 +89,6 @@ void servers_agree(world& w) {
 } // namespace
 
 int main(int argc, char** argv) {
-  hanse::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::raft_types>();
   const std::uint64_t seeds = argc > 1 ? std::stoull(argv[1]) : 5, first = argc > 2 ? std::stoull(argv[2]) : 1;
   if (hanse::test::search(servers_agree, {.first = first, .seeds = seeds}) != 0) return 1;
   std::cout << "each term has one leader, all logs agree, and confirmed puts survive" << std::endl;

@@ -3,5 +3,4 @@
 
 #include <hanse/actors/plugin.hpp>
 
-HANSE_PLUGIN(caf::id_block::raft_types,
-             [](hanse::engine_registry& registry) { return registry.add<raft::server_actor, raft::server>("raft"); })
+HANSE_ENGINES(raft::server)

@@ -2,81 +2,61 @@
 // docs/guide/testing.md explains how to test your own engines like this.
 #include <hanse/test/world.hpp>
 
-#include <caf/init_global_meta_objects.hpp>
-
 #include <iostream>
 
-// clang-format off
-CAF_BEGIN_TYPE_ID_BLOCK(seat_sales, caf::first_custom_type_id)
-  CAF_ADD_ATOM(seat_sales, sales, charge_atom)
-  CAF_ADD_ATOM(seat_sales, sales, buy_atom)
-CAF_END_TYPE_ID_BLOCK(seat_sales)
-
-using bank_actor = caf::typed_actor<caf::result<void>(sales::charge_atom, std::string)>; // the buyer
-HANSE_PROTOCOL(bank_actor, "bank/1.0")
-using office_actor = caf::typed_actor<caf::result<void>(sales::buy_atom, std::string, std::int32_t)>; // the buyer, a seat
-HANSE_PROTOCOL(office_actor, "office/1.0")
-
-struct bank_engine {
-  explicit bank_engine(bank_actor::pointer) {}
-  bank_actor::behavior_type make_behavior() {
-    return {[](sales::charge_atom, const std::string&) {}};
-  }
+struct bank {
+  static constexpr auto protocol = "bank/1.0";
+  void charge(const std::string& /* buyer */) {}
+  HANSE_METHODS(charge)
 };
 
 using sold_seats = std::multimap<std::int32_t, std::string>;
 
 // [engine]
-struct office_engine {
-  office_engine(office_actor::pointer self, hanse::engine_context context, hanse::identity bank, sold_seats* sold)
-      : self(self), bank(context.remote<bank_actor>(bank)), sold(sold) {}
-  office_actor::behavior_type make_behavior() {
-    return {[this](sales::buy_atom, const std::string& buyer, std::int32_t seat) -> caf::result<void> {
-      if (sold->contains(seat)) return caf::make_error(caf::sec::invalid_argument, "this seat is sold");
-      auto done = self->make_response_promise<void>();
-#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
-      auto charge = self->mail(sales::charge_atom_v, buyer).request(bank, std::chrono::seconds{10});
-#else // CAF 0.18
-      auto charge = self->request(bank, std::chrono::seconds{10}, sales::charge_atom_v, buyer);
-#endif
-      std::move(charge)
-          .then([=, this]() mutable { sold->emplace(seat, buyer); done.deliver(); }, // somebody else may have it by now
-                [=](const caf::error& why) mutable { done.deliver(why); });
-      return done;
-    }};
+class office {
+public:
+  static constexpr auto protocol = "office/1.0";
+
+  office(const hanse::engine_context& context, const hanse::identity& bank_id, sold_seats* sold)
+      : bank_(context.remote<bank>(bank_id)), sold_(sold) {}
+
+  hanse::task<hanse::expected<hanse::unit>> buy(std::string buyer, std::int32_t seat) {
+    if (sold_->contains(seat)) co_return hanse::error{hanse::errc::already_exists, "this seat is sold"};
+    HANSE_CO_CHECK(co_await bank_.charge(buyer));
+    sold_->emplace(seat, buyer); // somebody else may have it by now
+    co_return hanse::ok();
   }
-  office_actor::pointer self;
-  bank_actor bank;
-  sold_seats* sold;
+  HANSE_METHODS(buy)
+
+private:
+  hanse::remote<bank> bank_;
+  sold_seats* sold_;
 };
 // [engine]
 
 // [test]
 void a_seat_is_sold_once(hanse::test::world& w) {
   sold_seats sold;
-  const auto bank = w.key("bank"), office = w.key("office"); // the same after a restart
-  w.start("bank", [&](hanse::node& node) { (void)node.spawn_engine<bank_actor, bank_engine>({.key = bank}); });
-  w.start("office", [&](hanse::node& node) {
-    (void)node.spawn_engine<office_actor, office_engine>({.key = office}, bank.identity(), &sold);
-  });
+  const auto bank_key = w.key("bank"), office_key = w.key("office"); // the same after a restart
+  w.start("bank", [&](hanse::node& node) { (void)node.spawn_engine<bank>({.key = bank_key}); });
+  w.start("office",
+          [&](hanse::node& node) { (void)node.spawn_engine<office>({.key = office_key}, bank_key.identity(), &sold); });
   for (std::string buyer : {"alice", "bob"}) {
-    w.start(buyer);
-    for (int i = 0; i < 5; ++i) // the seed picks the times and the seats
-      w.after(w.random().below(20'000), [&w, &office, buyer, seat = static_cast<std::int32_t>(w.random().below(50))] {
-        w.call<void>(w[buyer].remote<office_actor>(office.identity()), sales::buy_atom_v, buyer, seat);
-      });
+    const auto box_office = w.start(buyer).remote<office>(office_key.identity());
+    for (int i = 0; i < 5; ++i) { // the seed picks the times and the seats
+      const auto seat = static_cast<std::int32_t>(w.random().below(50));
+      w.after(w.random().below(20'000), [=, &w] { w.call(box_office.buy(buyer, seat)); });
+    }
   }
   w.run_with({.partitions = 2}, 20'000);
   w.run_for(30'000);
   for (const auto& [seat, buyer] : sold) w.expect(sold.count(seat) == 1, "a seat is sold once");
 }
 // [test]
-// clang-format on
 
-// The whole `main` of a test would be: return hanse::test::search<caf::id_block::seat_sales>(a_seat_is_sold_once);
+// The whole `main` of a test would be: return hanse::test::search(a_seat_is_sold_once);
 int main() {
   hanse::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::seat_sales>();
   const auto found = hanse::test::find_failure(a_seat_is_sold_once, {.seeds = 1000});
   if (!found) return std::cout << "no race was found" << std::endl, 1;
   std::cout << "does not hold: " << found->what << std::endl;

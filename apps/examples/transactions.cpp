@@ -14,7 +14,7 @@ using namespace transactions;
 
 struct attempt {
   texts rows; ///< ascending
-  hanse::test::reply<texts> found;
+  hanse::test::later_reply<texts> found;
 };
 
 /// Runs the transactions one at a time, in any order in which each finds what it has reported.
@@ -46,11 +46,11 @@ void transactions_are_serializable(world& w) {
   for (const std::string name : {"north", "south"}) {
     shards[name] = w.key(name + " shard").identity();
     w.start(name, [&w, name](hanse::node& n) {
-      w.expect(n.spawn_engine<shard_actor, shard>({.key = w.key(name + " shard")}).has_value(), "a shard starts");
+      w.expect(n.spawn_engine<shard>({.key = w.key(name + " shard")}).has_value(), "a shard starts");
     });
   }
   w.start("front", [&w, shards](hanse::node& n) {
-    const auto started = n.spawn_engine<executor_actor, executor>({.key = w.key("executor"), .peers = shards});
+    const auto started = n.spawn_engine<executor>({.key = w.key("executor"), .peers = shards});
     w.expect(started.has_value(), "the executor starts");
   });
   w.start("client");
@@ -60,8 +60,8 @@ void transactions_are_serializable(world& w) {
     for (const auto* row : {"a", "b", "c", "d", "e"})
       if (w.random().below(2) == 0) rows.emplace_back(row);
     w.work_for("client");
-    const auto to = w["client"].remote<executor_actor>(w.key("executor").identity(), {.reliable = true});
-    found = w.call<texts>(to, run_atom_v, "t" + std::to_string(i), rows);
+    const auto to = w["client"].remote<executor>(w.key("executor").identity(), {.reliable = true});
+    found = w.call(to.run("t" + std::to_string(i), rows));
     w.run_for(w.random().below(200));
     if (w.random().below(4) == 0) end_any_wait(w);
     const std::string node = std::array{"front", "north", "south"}[w.random().below(3)];
@@ -72,14 +72,14 @@ void transactions_are_serializable(world& w) {
   }
   for (const auto& [name, a] : attempts) {
     w.run_until([&found = a.found] { return found->has_value(); }, 600'000);
-    w.expect(*a.found && (**a.found || hanse::to_hanse((*a.found)->error()).code == hanse::errc::cancelled),
+    w.expect(*a.found && (**a.found || (*a.found)->code() == hanse::errc::cancelled),
              "each transaction has a result, or is cancelled");
   }
   std::erase_if(attempts, [](const auto& entry) { return !**entry.second.found; });
   auto& [rows, found] = attempts["last"] = {{"a", "b", "c", "d", "e"}, {}};
   w.work_for("client");
-  const auto to = w["client"].remote<executor_actor>(w.key("executor").identity(), {.reliable = true});
-  found = w.call<texts>(to, run_atom_v, std::string{"last"}, rows);
+  const auto to = w["client"].remote<executor>(w.key("executor").identity(), {.reliable = true});
+  found = w.call(to.run("last", rows));
   w.expect(w.run_until([&answer = found] { return answer->has_value(); }) && **found, "no row stays locked");
   w.expect(is_serializable(attempts), "the transactions are serializable");
 }
@@ -87,7 +87,6 @@ void transactions_are_serializable(world& w) {
 } // namespace
 
 int main(int argc, char** argv) {
-  const hanse::system_config<caf::id_block::transaction_types> registers_the_types;
   const std::uint64_t seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 10;
   const std::uint64_t first = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1;
   return hanse::test::search(transactions_are_serializable, {.first = first, .seeds = seeds});

@@ -18,96 +18,60 @@ struct block {
   static constexpr auto signed_as = "block";
   view_t view = 0, parent_view = 0;
   std::vector<std::uint32_t> payloads; ///< of its ancestors, then its own
+  HANSE_FIELDS(view, parent_view, payloads)
 };
 
-using vote = hanse::signed_value<block>;
 using quorum_certificate = std::optional<hanse::certificate<block>>; ///< none: of the genesis block
 
-struct new_view {
+struct view_report {
   static constexpr auto signed_as = "new view";
   view_t view = 0;
   quorum_certificate high_qc;
+  HANSE_FIELDS(view, high_qc)
 };
 
-using aggregated_qc = std::vector<hanse::signed_value<new_view>>;
+using aggregated_qc = std::vector<hanse::signed_value<view_report>>;
 
 struct proposal {
   view_t view = 0;
   std::uint32_t payload = 0;
   quorum_certificate qc;
   aggregated_qc agg_qc; ///< empty unless the last view has failed
+  HANSE_FIELDS(view, payload, qc, agg_qc)
 };
-
-template <class Inspector>
-bool inspect(Inspector& f, block& x) {
-  return f.object(x).fields(f.field("view", x.view), f.field("parent_view", x.parent_view),
-                            f.field("payloads", x.payloads));
-}
-
-template <class Inspector>
-bool inspect(Inspector& f, new_view& x) {
-  return f.object(x).fields(f.field("view", x.view), f.field("high_qc", x.high_qc));
-}
-
-template <class Inspector>
-bool inspect(Inspector& f, proposal& x) {
-  return f.object(x).fields(f.field("view", x.view), f.field("payload", x.payload), f.field("qc", x.qc),
-                            f.field("agg_qc", x.agg_qc));
-}
-
-} // namespace fast_hotstuff
-
-CAF_BEGIN_TYPE_ID_BLOCK(fast_hotstuff_types, caf::first_custom_type_id + 1550)
-CAF_ADD_TYPE_ID(fast_hotstuff_types, (fast_hotstuff::proposal))
-CAF_ADD_TYPE_ID(fast_hotstuff_types, (fast_hotstuff::vote))
-CAF_ADD_TYPE_ID(fast_hotstuff_types, (hanse::signed_value<fast_hotstuff::new_view>))
-CAF_ADD_ATOM(fast_hotstuff_types, fast_hotstuff, propose_atom)
-CAF_ADD_ATOM(fast_hotstuff_types, fast_hotstuff, vote_atom)
-CAF_ADD_ATOM(fast_hotstuff_types, fast_hotstuff, new_view_atom)
-CAF_END_TYPE_ID_BLOCK(fast_hotstuff_types)
-
-namespace fast_hotstuff {
-using replica_actor = caf::typed_actor<caf::result<void>(propose_atom, proposal), caf::result<void>(vote_atom, vote),
-                                       caf::result<void>(new_view_atom, hanse::signed_value<new_view>)>;
-} // namespace fast_hotstuff
-
-HANSE_PROTOCOL(fast_hotstuff::replica_actor, "fast-hotstuff/1.0")
-
-namespace fast_hotstuff {
 
 class replica {
 public:
+  static constexpr auto protocol = "fast-hotstuff/1.0";
+
   struct parameters {
     bool consecutive = false;
-
-    template <class Inspector>
-    friend bool inspect(Inspector& f, parameters& x) {
-      return f.object(x).fields(f.field("consecutive", x.consecutive));
-    }
+    HANSE_FIELDS(consecutive)
   };
 
-  replica(replica_actor::pointer self, hanse::durable_context context, parameters p)
-      : self_(self), context_(std::move(context)), parameters_(p) {
+  replica(hanse::durable_context context, parameters p) : context_(std::move(context)), parameters_(p) {
     std::vector<hanse::identity> ids;
     for (const auto& [name, id] : context_.peers()) ids.push_back(id);
     replicas_ = *hanse::signer_group::quorum_of(ids);
+    enter(view());
   }
 
-  replica_actor::behavior_type make_behavior() {
-    enter(view());
-    return {
-        [this](propose_atom, const proposal& p) { on_proposal(p); },
-        [this](vote_atom, const vote& v) {
-          auto& votes = votes_.try_emplace(v->view, replicas_, chain).first->second;
-          if (const auto qc = votes.add(v)) propose(v->view + 1, qc, {});
-        },
-        [this](new_view_atom, const hanse::signed_value<new_view>& m) {
-          auto& all = new_views_.try_emplace(m->view, replicas_, chain).first->second;
-          if (is_valid(m->high_qc)) all.add(m);
-          if (all.has_quorum()) propose(m->view, highest_of(all.votes()), all.votes());
-        },
-    };
+  void propose(const proposal& p) {
+    if (hanse::caller().id == primary(p.view) && p.view >= view() && is_valid(p.qc) && is_safe(p)) accept(p);
   }
+
+  void vote(const hanse::signed_value<block>& v) {
+    auto& votes = votes_.try_emplace(v->view, replicas_, chain).first->second;
+    if (const auto qc = votes.add(v)) lead(v->view + 1, qc, {});
+  }
+
+  void new_view(const hanse::signed_value<view_report>& m) {
+    auto& all = new_views_.try_emplace(m->view, replicas_, chain).first->second;
+    if (is_valid(m->high_qc)) all.add(m);
+    if (all.has_quorum()) lead(m->view, highest_of(all.votes()), all.votes());
+  }
+
+  HANSE_METHODS(propose, vote, new_view)
 
 private:
   static constexpr auto chain = "fast-hotstuff";
@@ -123,37 +87,35 @@ private:
   const hanse::identity& primary(view_t v) const { return replicas_.members()[v % replicas_.members().size()]; }
   bool is_valid(const quorum_certificate& qc) const { return !qc || qc->is_by(replicas_, chain); }
 
-  template <class... Ts>
-  void send(const hanse::identity& to, const Ts&... message) {
-    hanse::compat::send(self_, context_.remote<replica_actor>(to, {.reliable = false}), message...);
+  hanse::remote<replica> at(const hanse::identity& id) const {
+    return context_.remote<replica>(id, {.reliable = false});
   }
 
   void enter(view_t v) {
     store_.put("view", v);
-    self_->run_delayed(timeout, [this, v] {
-      if (v != view()) return;
-      enter(v + 1);
-      send(primary(v + 1), new_view_atom_v, context_.sign(new_view{v + 1, high_qc()}, chain));
-    });
+    context_.start(time_out(v));
   }
 
-  void propose(view_t v, const quorum_certificate& qc, const aggregated_qc& agg_qc) {
+  hanse::task<> time_out(view_t v) {
+    co_await hanse::sleep_for(timeout);
+    if (v != view()) co_return;
+    enter(v + 1);
+    at(primary(v + 1)).new_view(context_.sign(view_report{v + 1, high_qc()}, chain)).send();
+  }
+
+  void lead(view_t v, const quorum_certificate& qc, const aggregated_qc& agg_qc) {
     if (primary(v) != context_.self() || v < view()) return;
     const proposal p{v, static_cast<std::uint32_t>(context_.random().next_u64()), qc, agg_qc};
     context_.event(agg_qc.empty() ? "certified" : "view_changed", {{"view", v}});
     for (const auto& id : replicas_.members())
-      if (id != context_.self()) send(id, propose_atom_v, p);
+      if (id != context_.self()) at(id).propose(p).send();
     accept(p);
-  }
-
-  void on_proposal(const proposal& p) {
-    if (hanse::caller(self_).id == primary(p.view) && p.view >= view() && is_valid(p.qc) && is_safe(p)) accept(p);
   }
 
   /// A block extends that of the view before, or the highest certified block that a quorum of new views reports.
   bool is_safe(const proposal& p) const {
     if (p.agg_qc.empty()) return p.view == block_of(p.qc).view + 1;
-    hanse::collector<new_view> all{replicas_, chain};
+    hanse::collector<view_report> all{replicas_, chain};
     for (const auto& m : p.agg_qc)
       if (m->view == p.view && is_valid(m->high_qc)) all.add(m);
     return all.has_quorum() && block_of(p.qc).view == block_of(highest_of(all.votes())).view;
@@ -167,7 +129,7 @@ private:
     }
     block b{p.view, parent.view, parent.payloads};
     b.payloads.push_back(p.payload);
-    send(primary(p.view + 1), vote_atom_v, context_.sign(b, chain));
+    at(primary(p.view + 1)).vote(context_.sign(b, chain)).send();
     enter(p.view + 1);
   }
 
@@ -180,17 +142,14 @@ private:
     store_.put("log", log);
   }
 
-  replica_actor::pointer self_;
   hanse::durable_context context_;
   hanse::engine_store store_ = context_.store();
   parameters parameters_;
   hanse::signer_group replicas_;
   std::map<view_t, hanse::collector<block>> votes_;
-  std::map<view_t, hanse::collector<new_view>> new_views_;
+  std::map<view_t, hanse::collector<view_report>> new_views_;
 };
 
 } // namespace fast_hotstuff
 
-HANSE_PLUGIN(caf::id_block::fast_hotstuff_types, [](hanse::engine_registry& registry) {
-  return registry.add<fast_hotstuff::replica_actor, fast_hotstuff::replica>("fast-hotstuff");
-})
+HANSE_ENGINES(fast_hotstuff::replica)
