@@ -55,9 +55,11 @@ endif()
 if(HANSE_BUILD_PROGRAM)
   add_subdirectory(protocols)
   hanse_add_plugin(cycles SOURCES cycle_plugin.cpp)
+  hanse_add_plugin(counted SOURCES counted/plugin.cpp)
   target_link_libraries(cycles PRIVATE hanse_build_options)
-  set_target_properties(cycles PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
-  hanse_compile_quickly(cycles)
+  target_link_libraries(counted PRIVATE hanse_build_options)
+  set_target_properties(cycles counted PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+  hanse_compile_quickly(cycles counted)
 endif()
 
 # With another preset than release, benchmarks are only built to see that they compile.

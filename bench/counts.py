@@ -29,6 +29,8 @@ class Work:
     units: int  # of the shorter run; the longer one has three times as many
     steps: Callable[[int], list[Json]]
     is_search: bool = False  # a unit is a run
+    driver: str = "driver"
+    counter: str = "plain_counter"
 
 
 def driven(work: str, engine: str) -> Callable[[int], list[Json]]:
@@ -58,6 +60,8 @@ def orders_beside_faults(_: int) -> list[Json]:
 WORK = {
     "message": Work(2000, driven("message", "counter")),
     "call": Work(100, driven("call", "counter")),
+    "class": Work(100, driven("call", "counter"), driver="class_driver", counter="class_counter"),
+    "coroutine": Work(100, driven("call", "counter"), driver="class_driver", counter="task_counter"),
     "reliable": Work(100, driven("reliable", "counter")),
     "object": Work(100, driven("object", "shop")),
     "order": Work(50, driven("order", "shop")),
@@ -68,8 +72,8 @@ WORK = {
 
 
 def scenario_of(work: Work, units: int, plugin: Path) -> Json:
-    nodes = [{"name": "a", "engines": [{"name": "driver", "type": "driver"}]},
-             {"name": "b", "engines": [{"name": "counter", "type": "plain_counter"}, {"name": "shop", "type": "shop"}]}]
+    nodes = [{"name": "a", "engines": [{"name": "driver", "type": work.driver}]},
+             {"name": "b", "engines": [{"name": "counter", "type": work.counter}, {"name": "shop", "type": "shop"}]}]
     return {"seed": 1, "signatures": "cheap", "defaults": {"config": {"plugins": [str(plugin)]}}, "nodes": nodes,
             "links": [{"latency_ms": [1, 1]}], "steps": [{"do": "add"}, *work.steps(units)]}
 
@@ -115,6 +119,8 @@ def count_run(hanse: Path, plugin: Path, work: Work, units: int, folder: Path) -
 
 
 def build_plugin(prefix: Path, folder: Path) -> Path:
+    if (built := prefix / "bin/counted.so").exists():
+        return built
     build_against(prefix, Path(__file__).resolve().with_name("counted"), folder / "build")
     [plugin] = (folder / "build").rglob("counted.so")
     return plugin
@@ -135,7 +141,7 @@ def count(prefix: Path, names: list[str], folder: Path) -> dict[str, Counts]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("prefix", type=Path, help="where a release build is installed")
+    parser.add_argument("prefix", type=Path, help="where a release build is installed, or its folder with the target `counted`")
     parser.add_argument("base", type=Path, nargs="?", help="another build, to which each count gets its ratio")
     parser.add_argument("--only", nargs="+", choices=list(WORK), default=list(WORK), metavar="WORK", help=", ".join(WORK))
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="a new folder for the profiles, which callgrind_annotate reads")

@@ -113,10 +113,45 @@ struct driver {
   caf::typed_response_promise<void> done;
 };
 
+#ifdef HANSE_METHODS // the build that counts.py compares with may have no classes
+struct class_counter {
+  static constexpr auto protocol = "counter/1.0";
+  std::uint64_t count(const std::string&) { return ++calls; }
+  HANSE_METHODS(count)
+
+  std::uint64_t calls = 0;
+};
+
+struct task_counter {
+  hanse::task<std::uint64_t> count(const std::string&) { co_return ++calls; }
+
+  std::uint64_t calls = 0;
+};
+
+struct class_driver {
+  static constexpr auto protocol = "driver/1.0";
+  hanse::task<hanse::expected<hanse::unit>> drive(std::string, std::string to, std::uint64_t units) const {
+    const auto target = context.remote<class_counter>(hanse::identity::parse(to).value(), {.reliable = false});
+    while (units != 0) HANSE_CO_CHECK(co_await target.count(std::to_string(units--)));
+    co_return hanse::ok();
+  }
+  HANSE_METHODS(drive)
+
+  hanse::engine_context context;
+};
+#endif
+
+hanse::expected<hanse::unit> add_all(hanse::engine_registry& registry) {
+#ifdef HANSE_METHODS
+  HANSE_CHECK(registry.add<class_counter>("class_counter"));
+  HANSE_CHECK((registry.add<class_counter, task_counter>("task_counter")));
+  HANSE_CHECK(registry.add<class_driver>("class_driver"));
+#endif
+  HANSE_CHECK((registry.add<counter_actor, counter>("plain_counter")));
+  HANSE_CHECK((registry.add<shop_actor, shop>("shop")));
+  return registry.add<driver_actor, driver>("driver");
+}
+
 } // namespace counted
 
-HANSE_PLUGIN(caf::id_block::counted_types, [](hanse::engine_registry& registry) -> hanse::expected<hanse::unit> {
-  HANSE_CHECK((registry.add<counted::counter_actor, counted::counter>("plain_counter")));
-  HANSE_CHECK((registry.add<counted::shop_actor, counted::shop>("shop")));
-  return registry.add<counted::driver_actor, counted::driver>("driver");
-})
+HANSE_PLUGIN(caf::id_block::counted_types, counted::add_all)
