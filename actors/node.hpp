@@ -284,7 +284,8 @@ namespace internal {
 pending<unit> until(progress point, const caf::strong_actor_ptr& receiver);
 } // namespace internal
 
-/// The forms of these three for a task: `co_await hanse::when_sent(handle)`.
+/// The forms of these three for a task: `co_await hanse::when_sent(handle)`. If the function of `in_background` throws,
+/// the result is `engine_error`.
 template <class Handle>
 pending<unit> when_handled(const Handle& receiver) {
   return internal::until(internal::progress::handled, internal::untyped(receiver));
@@ -297,11 +298,15 @@ template <class Call, class T = internal::value_t<typename internal::result_of<s
 pending<T> in_background(Call call) {
   const auto later = std::make_shared<typename pending<T>::state>();
   const auto run = [call = std::move(call)]() mutable -> expected<T> {
-    if constexpr (std::is_void_v<decltype(call())>) {
-      call();
-      return unit{};
-    } else {
-      return call();
+    try {
+      if constexpr (std::is_void_v<decltype(call())>) {
+        call();
+        return unit{};
+      } else {
+        return call();
+      }
+    } catch (...) {
+      return internal::error_of_exception("the function of in_background");
     }
   };
   in_background(&internal::running_engine("in_background"), run,
@@ -573,8 +578,11 @@ public:
   template <class Interface, class State = Interface, class... Args>
     requires internal::can_spawn<Interface, State, const Args&...>
   expected<hosted<Interface>> supervise_engine(std::uint32_t restarts, engine_options options, const Args&... args) {
-    return internal::supervise_engine<Interface, internal::state_t<Interface, State, const Args&...>>(
+    auto made = internal::supervise_engine<Interface, internal::state_t<Interface, State, const Args&...>>(
         core_, restarts, std::move(options), args...);
+    if constexpr (internal::class_interface<Interface>) // a typed actor's handle stays that of the first actor
+      if (made) made->handle = remote<Interface>(made->id);
+    return made;
   }
   HANSE_REFUSE_MISTAKES_(supervise_engine, std::uint32_t, engine_options);
 

@@ -86,6 +86,16 @@ void throw_failed_call(const error& why) {
   throw std::runtime_error{"the value of a failed call was used: " + to_string(why)};
 }
 
+error error_of_exception(std::string_view thrower) {
+  try {
+    throw;
+  } catch (const std::exception& e) {
+    return {errc::engine_error, std::format("{} threw: {}", thrower, e.what())};
+  } catch (...) {
+    return {errc::engine_error, std::format("{} threw", thrower)};
+  }
+}
+
 error unexpected_results(const caf::message& results) {
   return {errc::schema_mismatch,
           std::format("the call was handled, but its results ({}) are not those of the interface",

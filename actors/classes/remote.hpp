@@ -58,6 +58,9 @@ struct untyped_call {
 
 error unexpected_results(const caf::message& results);
 
+/// Describes the exception that is being handled, which `thrower` has thrown.
+error error_of_exception(std::string_view thrower);
+
 /// Lets the error of a call that is in doubt have that code, so that a handler which returns it passes the doubt on.
 template <class T>
 expected<value_t<T>> with_doubt_in_code(reply<T> x) {

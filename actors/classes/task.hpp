@@ -77,7 +77,7 @@ private:
 
 template <class T>
 struct task_result {
-  template <class Value = T>
+  template <std::convertible_to<T> Value = T> // `emplace` alone would turn a reply<bool> into whether it has a value
   void return_value(Value&& x) {
     value.emplace(std::forward<Value>(x));
   }

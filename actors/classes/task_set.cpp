@@ -42,9 +42,8 @@ public:
     try {
       auto result = task_join::take(root_);
       answer ? answer->deliver(std::move(result)) : log_failure(result);
-    } catch (const std::exception& e) {
-      if (answer)
-        answer->deliver(caf::make_error(caf::sec::runtime_error, std::format("a handler threw: {}", e.what())));
+    } catch (...) {
+      if (answer) answer->deliver(response_of_error(error_of_exception("a handler")));
       throw;
     }
   }

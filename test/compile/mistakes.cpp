@@ -153,4 +153,8 @@ struct post {
 auto use(hanse::node& n) {
   return n.spawn_engine<post>({});
 }
+#elif MISTAKE == 20 // HERE: return_value
+hanse::task<bool> pay(hanse::remote<bank> handle) {
+  co_return co_await handle.charge(1); // this would be true for any answer
+}
 #endif

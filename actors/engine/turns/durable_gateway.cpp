@@ -2,6 +2,7 @@
 #include "hanse/actors/engine/turns/durable_gateway.hpp"
 
 #include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -13,10 +14,9 @@ public:
   explicit turn_replies(std::shared_ptr<durable_engine> durable) : durable_(std::move(durable)) {}
 
   void answer(post&& p, byte_view, compat::host_type*) override {
-    if (is_in_turn())
-      durable_->send(std::move(p));
-    else
-      durable_->send_between_turns(std::move(p));
+    if (!is_in_turn()) return durable_->send_between_turns(std::move(p));
+    if (is_lost_with_turn(p)) send_doubt_if_undone(p);
+    durable_->send(std::move(p));
   }
 
   void confirm(const stream_ref& message, errc result, compat::host_type*) override {
@@ -32,6 +32,32 @@ public:
 
 private:
   bool is_in_turn() const noexcept { return durable_.get() == durable_engine::current(); }
+
+  /// Whether the caller would hear nothing if the open turn were undone. The machine answers the turn's own request,
+  /// and all reliable ones when the engine restarts, which it does not after the turn of an object.
+  bool is_lost_with_turn(const post& p) const {
+    bool is_lost = false;
+    static_cast<void>(with_machine(*durable_, [&](turn_machine& machine) -> expected<unit> {
+      const auto* own = machine.message();
+      if (own && own->id == p.message.in_reply_to && own->source == p.message.destination) return ok();
+      HANSE_TRY(const auto* objects, machine.objects());
+      is_lost = !p.reliable || objects->has_turn();
+      return ok();
+    }));
+    return is_lost;
+  }
+
+  /// An undone turn drops its effects without running them.
+  void send_doubt_if_undone(post answer) const {
+    answer.message.kind = message_kind::fault;
+    answer.message.body = shared_bytes{encode(lost_answer({errc::cancelled, "the turn that gave it was undone"}))};
+    const auto unless_run = [weak = std::weak_ptr{durable_}](std::optional<post>* doubt) {
+      if (const auto alive = weak.lock(); alive && *doubt) alive->send_between_turns(std::move(**doubt));
+      delete doubt;
+    };
+    const std::shared_ptr<std::optional<post>> doubt{new std::optional{std::move(answer)}, unless_run};
+    durable_->defer([doubt] { doubt->reset(); });
+  }
 
   const std::shared_ptr<durable_engine> durable_;
 };

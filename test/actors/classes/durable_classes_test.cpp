@@ -17,7 +17,12 @@ public:
   void deposit_later(std::int64_t amount) const { context_.set_timer<&account::deposit>("later", 1min, amount); }
   std::int64_t balance() const { return context_.store().get<std::int64_t>("balance", 0); }
   void save(int steps, int throws_at) const { context_.start(save_each_second(steps, throws_at)); }
-  HANSE_METHODS(deposit, transfer, deposit_later, balance, save)
+  hanse::deferred<int> await_opening() const { return opening_; }
+  void open(bool throws) const {
+    opening_.set(1);
+    if (throws) throw std::runtime_error{"boom"};
+  }
+  HANSE_METHODS(deposit, transfer, deposit_later, balance, save, await_opening, open)
 
 private:
   hanse::task<> save_each_second(int steps, int throws_at) const {
@@ -29,6 +34,7 @@ private:
   }
 
   hanse::durable_context context_;
+  hanse::deferred<int> opening_;
 };
 
 struct supply {
@@ -122,6 +128,21 @@ TEST_CASE_FIXTURE(lasting_engines, "each step of a task is a turn, and a crash o
   crash_and_restart("alice");
   w.run_for(200'000);
   CHECK(*w.ask(alice.balance()) == 5);
+}
+
+TEST_CASE_FIXTURE(lasting_engines, "a later turn answers a caller, and leaves it in doubt at once if it is undone") {
+  start<account>("alice");
+  for (const bool is_reliable : {false, true})
+    for (const bool throws : {true, false}) {
+      const auto alice = client.remote<account>(id("alice"), {.reliable = is_reliable});
+      crash_and_restart("alice");
+      w.run_for(10'000);
+      const auto waiting = w.call(alice.await_opening());
+      w.run_for(2'000);
+      CHECK(w.ask(client.remote<account>(id("alice")).open(throws)).has_value() == !throws);
+      REQUIRE(w.run_until([&] { return waiting->has_value(); }, 3'000));
+      CHECK((*waiting)->outcome() == (throws ? hanse::request_outcome::in_doubt : hanse::request_outcome::answered));
+    }
 }
 
 TEST_CASE_FIXTURE(lasting_engines, "a workflow of methods goes on after a crash, and so do the timers of its object") {

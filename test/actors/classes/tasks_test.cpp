@@ -197,6 +197,16 @@ TEST_CASE_FIXTURE(three_nodes, "an exception reaches the awaiting task, or else 
   CHECK((*other)->outcome() == hanse::request_outcome::in_doubt);
 }
 
+TEST_CASE_FIXTURE(three_nodes, "the handles to a supervised engine outlast its restart, also on its own node") {
+  const auto made = w["b"].supervise_engine<waiter>(1, {}, bank_id);
+  REQUIRE(made);
+  const auto handles = {made->handle, w["a"].remote<waiter>(made->id), w["b"].remote<waiter>(made->id)};
+  ask(made->handle.step("a", 0));
+  CHECK_FALSE(w.ask(made->handle.throw_later()));
+  w.run_for(1'000);
+  for (const auto& handle : handles) CHECK(ask(handle.steps()) == "");
+}
+
 TEST_CASE_FIXTURE(three_nodes, "a deferred result answers callers and wakes tasks, or comes from another call") {
   const auto handle = far<waiter>(bank_id);
   const auto taken = w.call(handle.take()), peeked = w.call(handle.peek());

@@ -11,7 +11,10 @@ struct clerk {
     HANSE_CO_TRY(const auto all, co_await hanse::in_background([n = n] { return n->local_engines(); }));
     co_return all.size();
   }
-  HANSE_METHODS(count_engines)
+  hanse::task<hanse::expected<hanse::unit>> fail() const {
+    co_return co_await hanse::in_background([] { throw std::runtime_error{"boom"}; });
+  }
+  HANSE_METHODS(count_engines, fail)
 
   hanse::node* n;
 };
@@ -51,8 +54,10 @@ TEST_CASE_FIXTURE(two_nodes, "a plain actor that blocks gets an error, and one t
   CHECK(done.get_future().get() == std::pair{hanse::errc::permission_denied, true});
 }
 
-TEST_CASE_FIXTURE(two_nodes, "a task awaits a function that blocks") {
-  CHECK(*there->spawn_engine<clerk>({}, there.get())->handle.count_engines().get() >= 1);
+TEST_CASE_FIXTURE(two_nodes, "a task awaits a function that blocks, and gets its exception as an error") {
+  const auto handle = there->spawn_engine<clerk>({}, there.get())->handle;
+  CHECK(*handle.count_engines().get() >= 1);
+  CHECK(handle.fail().within(60s).get().error().detail.contains("boom"));
 }
 
 } // namespace shop::threads
