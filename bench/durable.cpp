@@ -228,9 +228,7 @@ void run(std::uint64_t keys, std::uint64_t calls, const fs::path& directory) {
   const auto any_counter = [&] { return numbered_key("", random.below(keys)); };
   const auto additions = [&](std::uint64_t count, std::uint64_t at_once) {
     return time_calls<std::uint64_t>(n.system, large.engine<objects_actor>(caller, counters), count, at_once,
-                                     [&](std::uint64_t) {
-                                       return std::pair{caf::add_atom_v, any_counter()};
-                                     });
+                                     [&](std::uint64_t) { return std::pair{caf::add_atom_v, any_counter()}; });
   };
   const auto placings = [&](std::uint64_t count, std::uint64_t at_once) {
     return time_calls<void>(n.system, large.engine<objects_actor>(caller, orders), count, at_once, [&](std::uint64_t) {

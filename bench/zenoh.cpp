@@ -40,10 +40,8 @@ z_owned_session_t open_session(bool listens, const std::string& endpoint, const 
   text << "{mode: 'peer', scouting: {multicast: {enabled: false}, gossip: {enabled: false}},"
        << (listens ? "connect" : "listen") << ": {endpoints: []}," << (listens ? "listen" : "connect")
        << ": {endpoints: ['" << endpoint << "']}, transport: {shared_memory: {enabled: false}, link: {tls: {"
-       << "root_ca_certificate: " << certificates / "cert.pem"
-       << ", listen_certificate: " << certificates / "cert.pem"
-       << ", listen_private_key: " << certificates / "key.pem"
-       << "}}}}";
+       << "root_ca_certificate: " << certificates / "cert.pem" << ", listen_certificate: " << certificates / "cert.pem"
+       << ", listen_private_key: " << certificates / "key.pem" << "}}}}";
   z_owned_config_t config;
   check(zc_config_from_str(&config, text.str().c_str()), "the configuration");
   z_owned_session_t session;
@@ -152,8 +150,7 @@ void run_client(const process& self) {
       z_bytes_clone(&shared, z_loan(payload));
       check(z_publisher_put(z_loan(publisher), z_move(shared), nullptr), "publishing");
     };
-    send_flood(
-        traffic, tell, [&] { sink.call(); }, [&] { (void)sink.await(); });
+    send_flood(traffic, tell, [&] { sink.call(); }, [&] { (void)sink.await(); });
     z_drop(z_move(payload));
   };
   const auto count = [&] {

@@ -39,7 +39,7 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
                                        ", or 0 for no bound, found " + std::to_string(memory)};
   const node_options defaults;
   if (options.schemes != defaults.schemes) tuning.schemes = {options.schemes.begin(), options.schemes.end()};
-  const auto copy = [&](std::uint64_t limit_settings::*limit, auto& setting, std::uint64_t factor = 1) {
+  const auto copy = [&](std::uint64_t limit_settings::* limit, auto& setting, std::uint64_t factor = 1) {
     if (options.limits.*limit != defaults.limits.*limit) setting = factor * (options.limits.*limit);
   };
   copy(&limit_settings::handshakes, tuning.pool.handshakes_max);

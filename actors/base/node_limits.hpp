@@ -11,7 +11,7 @@ namespace hanse {
 /// One member of limit_settings, with its name and the values that it may have.
 struct limit_range {
   const char* key;
-  std::uint64_t limit_settings::*member;
+  std::uint64_t limit_settings::* member;
   std::uint64_t min, max;
 };
 

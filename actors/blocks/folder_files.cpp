@@ -59,7 +59,7 @@ void empty_folder(int folder) {
   const auto names = names_in_folder(folder, {});
   if (!names) return;
   for (const auto& name : *names) {
-    struct stat is {};
+    struct stat is{};
     if (::fstatat(folder, name.c_str(), &is, AT_SYMLINK_NOFOLLOW) != 0) continue;
     if (S_ISDIR(is.st_mode)) {
       ::fchmodat(folder, name.c_str(), S_IRWXU, 0);
@@ -81,7 +81,7 @@ unsigned umask_of_process() {
 
 /// Takes from a folder the permissions that `mode` lacks. Returns false and sets errno if it fails.
 bool restrict_folder(int folder, unsigned mode) {
-  struct stat is {};
+  struct stat is{};
   if (::fstat(folder, &is) != 0) return false;
   return (is.st_mode & 0777 & ~mode) == 0 || ::fchmod(folder, is.st_mode & (07000 | mode)) == 0;
 }
@@ -91,7 +91,7 @@ bool restrict_folder(int folder, unsigned mode) {
 bool rename_without_replacing(int from_folder, const char* from, int to_folder, const char* to) {
   if (::renameat2(from_folder, from, to_folder, to, RENAME_NOREPLACE) == 0) return true;
   if (errno != EINVAL && errno != ENOSYS) return false;
-  struct stat is {}; // some file systems, such as NFS, lack that flag
+  struct stat is{}; // some file systems, such as NFS, lack that flag
   if (::fstatat(to_folder, to, &is, AT_SYMLINK_NOFOLLOW) != 0) return ::renameat(from_folder, from, to_folder, to) == 0;
   errno = EEXIST;
   return false;
@@ -102,7 +102,7 @@ bool rename_without_replacing(int from_folder, const char* from, int to_folder, 
 expected<unit> folder_reader::open(const std::filesystem::path& folder, const std::function<bool()>& is_cancelled) {
   path_ = folder;
   const auto& root = parents_.emplace_back(::open(folder.c_str(), open_below & ~O_NOFOLLOW));
-  struct stat is {};
+  struct stat is{};
   if (root.get() < 0 || ::fstat(root.get(), &is) != 0) return folder_failure(folder, errno);
   pending_ = encode(folder_record{record_type::folder, static_cast<std::uint16_t>(is.st_mode & 0777)});
   return scan(root.get(), 0, is_cancelled);
@@ -114,7 +114,7 @@ expected<unit> folder_reader::scan(int folder, std::size_t depth, const std::fun
   ++all_.folders;
   HANSE_TRY(const auto names, names_in_folder(folder, path_));
   for (const auto& name : names) {
-    struct stat is {};
+    struct stat is{};
     if (::fstatat(folder, name.c_str(), &is, AT_SYMLINK_NOFOLLOW) != 0) return folder_failure(path_ / name, errno);
     if (!is_manifest_name(name)) return folder_failure(path_ / name, ENAMETOOLONG);
     const auto mode = static_cast<std::uint16_t>(is.st_mode & 0777);
@@ -148,7 +148,7 @@ expected<unit> folder_reader::begin(folder_record record) {
   } else { // it may have become a link or a pipe meanwhile
     file_ =
         socket_fd{::openat(parents_.back().get(), record.name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)};
-    struct stat is {};
+    struct stat is{};
     if (file_.get() < 0 || ::fstat(file_.get(), &is) != 0) return folder_failure(path_ / record.name, errno);
     if (!S_ISREG(is.st_mode)) return error_in(path_ / record.name, {errc::io_error, "it is no longer a file"});
     file_left_ = record.size = static_cast<std::uint64_t>(is.st_size);
@@ -213,7 +213,7 @@ expected<unit> folder_writer::open(const std::filesystem::path& folder) {
   const bool is_new = ::mkdirat(home_.get(), hidden_name_.c_str(), S_IRWXU) == 0;
   if (!is_new && errno != EEXIST) return folder_failure(folder, errno);
   socket_fd hidden{::openat(home_.get(), hidden_name_.c_str(), open_below)};
-  struct stat is {};
+  struct stat is{};
   if (hidden.get() < 0 || ::fstat(hidden.get(), &is) != 0) return folder_failure(home / hidden_name_, errno);
   if (!is_new && (is.st_uid != ::geteuid() || (is.st_mode & 077) != 0))
     return error_in(home / hidden_name_, {errc::already_exists, "it is not yours alone; remove it"});

@@ -23,12 +23,8 @@ public:
   ~held_host() override {
     release([this](auto* job) { next_ ? next_->delay(job) : actors_.scheduler().schedule(job); });
   }
-  void schedule(caf::resumable* job) override {
-    wake(job);
-  }
-  void delay(caf::resumable* job) override {
-    wake(job);
-  }
+  void schedule(caf::resumable* job) override { wake(job); }
+  void delay(caf::resumable* job) override { wake(job); }
   void start() override {}
   void stop() override {}
 #else
@@ -37,9 +33,7 @@ public:
   ~held_host() override {
     release([this](auto* job) { next_ ? next_->exec_later(job) : actors_.scheduler().enqueue(job); });
   }
-  void exec_later(caf::resumable* job) override {
-    wake(job);
-  }
+  void exec_later(caf::resumable* job) override { wake(job); }
 #endif
   void wake(caf::resumable* job) {
     if (first_)

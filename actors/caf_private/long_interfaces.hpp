@@ -27,8 +27,8 @@ struct list_without<caf::type_list<T, Ts...>, Removed, caf::type_list<Kept...>>
 namespace caf::detail {
 
 template <class... Ts, class T>
-requires(sizeof...(Ts) > 8) struct tl_remove<type_list<Ts...>, T> : hanse::internal::list_without<type_list<Ts...>, T> {
-};
+  requires(sizeof...(Ts) > 8)
+struct tl_remove<type_list<Ts...>, T> : hanse::internal::list_without<type_list<Ts...>, T> {};
 
 } // namespace caf::detail
 #endif

@@ -36,13 +36,11 @@ struct optional_field_access : caf::optional_inspector_access<Optional> {
 
 // The constraint makes these more specialised than CAF's own.
 template <class T>
-requires(true) struct caf::inspector_access<std::optional<T>>
-    : hanse::internal::optional_field_access<std::optional<T>> {
-};
+  requires(true)
+struct caf::inspector_access<std::optional<T>> : hanse::internal::optional_field_access<std::optional<T>> {};
 
 #if __has_include(<caf/sum_type_access.hpp>) // CAF 0.18
 template <class T>
-requires(true) struct caf::inspector_access<caf::optional<T>>
-    : hanse::internal::optional_field_access<caf::optional<T>> {
-};
+  requires(true)
+struct caf::inspector_access<caf::optional<T>> : hanse::internal::optional_field_access<caf::optional<T>> {};
 #endif

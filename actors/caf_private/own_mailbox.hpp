@@ -43,9 +43,7 @@ public:
   }
 
   /// Runs what CAF 1.x has planned for the end of a handler: the steps of its flows.
-  void run_planned_actions() {
-    run_actions_of(actor_);
-  }
+  void run_planned_actions() { run_actions_of(actor_); }
 
   /// Ends the actor. A `reason` replaces the one with which it may have quit already.
   void finalize(const caf::error& reason) {
@@ -87,9 +85,7 @@ public:
 
 private:
 #ifdef HANSE_HAS_ANON_MAIL
-  void do_unstash(caf::mailbox_element_ptr what) override {
-    own_->push_front(std::move(what));
-  }
+  void do_unstash(caf::mailbox_element_ptr what) override { own_->push_front(std::move(what)); }
 #endif
 
   const std::unique_ptr<Mailbox> own_;

@@ -21,20 +21,14 @@ class forwarding_host final : public compat::host_type {
 public:
 #ifdef HANSE_HAS_ANON_MAIL
   forwarding_host(caf::actor_system&, std::function<void(caf::resumable*)> pass) : pass_(std::move(pass)) {}
-  void schedule(caf::resumable* job) override {
-    pass_(job);
-  }
-  void delay(caf::resumable* job) override {
-    pass_(job);
-  }
+  void schedule(caf::resumable* job) override { pass_(job); }
+  void delay(caf::resumable* job) override { pass_(job); }
   void start() override {}
   void stop() override {}
 #else
   forwarding_host(caf::actor_system& system, std::function<void(caf::resumable*)> pass)
       : compat::host_type(&system), pass_(std::move(pass)) {}
-  void exec_later(caf::resumable* job) override {
-    pass_(job);
-  }
+  void exec_later(caf::resumable* job) override { pass_(job); }
 #endif
 
 private:

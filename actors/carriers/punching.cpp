@@ -140,12 +140,12 @@ private:
     if (tells_address) tried_next_door_.insert(node);
     if (!asked_.emplace(std::pair{relay, node}, promise).second)
       return promise->set_value(error{errc::unreachable, "an earlier attempt has not ended yet"});
-    host().ask(
-        relay, punch_message{kind::ask, node, tells_address ? link->local : ip_endpoint{}}.encoded(), 2 * punch_ask_ms,
-        [this, relay, node](const error& why) {
-          if (const auto open = asked_.extract({relay, node}))
-            open.mapped()->set_value(error{errc::unreachable, "the relay arranges no direct link: " + to_string(why)});
-        });
+    host().ask(relay, punch_message{kind::ask, node, tells_address ? link->local : ip_endpoint{}}.encoded(),
+               2 * punch_ask_ms, [this, relay, node](const error& why) {
+                 if (const auto open = asked_.extract({relay, node}))
+                   open.mapped()->set_value(
+                       error{errc::unreachable, "the relay arranges no direct link: " + to_string(why)});
+               });
   }
 
   expected<unit> take_dial(const identity& relay, const punch_message& m) {
@@ -167,17 +167,17 @@ private:
     request.body = {};
     const auto own = here.remote.host == there.remote.host ? m.at : ip_endpoint{};
     if (!own.host.empty()) offers_[{m.other, in.peer}] = {};
-    host().ask(
-        m.other, punch_message{kind::invite, in.peer, own}.encoded(), punch_ask_ms,
-        [this, request, other = m.other, own, from = here.remote, to = there.remote](const error& why) {
-          const auto offer = offers_.extract({other, request.source});
-          const bool is_local = offer && !offer.mapped().host.empty();
-          if (why == errc::none) {
-            host().tell(other, punch_message{kind::accept, request.source, is_local ? own : from}.encoded());
-            host().tell(request.source, punch_message{kind::dial, other, is_local ? offer.mapped() : to}.encoded());
-          }
-          host().respond(request, why);
-        });
+    host().ask(m.other, punch_message{kind::invite, in.peer, own}.encoded(), punch_ask_ms,
+               [this, request, other = m.other, own, from = here.remote, to = there.remote](const error& why) {
+                 const auto offer = offers_.extract({other, request.source});
+                 const bool is_local = offer && !offer.mapped().host.empty();
+                 if (why == errc::none) {
+                   host().tell(other, punch_message{kind::accept, request.source, is_local ? own : from}.encoded());
+                   host().tell(request.source,
+                               punch_message{kind::dial, other, is_local ? offer.mapped() : to}.encoded());
+                 }
+                 host().respond(request, why);
+               });
     return ok();
   }
 

@@ -151,8 +151,7 @@ expected<unit> internal::check_state_types(node& n, const identity& engine, cons
     append(body, state);
     const auto read_with = [&body](new_state_reader read) {
       skipped_fields unknown;
-      return read_without_loss(
-          body, [read](caf::deserializer& f, std::size_t&) { return read(f); }, &unknown);
+      return read_without_loss(body, [read](caf::deserializer& f, std::size_t&) { return read(f); }, &unknown);
     };
     if (!readers.empty() && std::ranges::none_of(readers, [&](auto read) { return read_with(read).has_value(); }))
       return error{errc::schema_mismatch, "the state of \"" + key + "\" does not fit the engine's type: " +

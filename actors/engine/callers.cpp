@@ -45,8 +45,7 @@ std::vector<node_core::place_in_domain> node_core::places_of(const identity& nod
     if (found == known.members.end()) continue;
     const auto& name = found->second.second;
     // Each node chooses its own name, so one could pose as another.
-    const auto namesakes = std::ranges::count(
-        known.members, name, [](auto& m) -> auto& { return m.second.second; });
+    const auto namesakes = std::ranges::count(known.members, name, [](auto& m) -> auto& { return m.second.second; });
     place.member = member_info{node, namesakes > 1 ? name + '#' + to_string(node) : name, found->second.first};
   }
   return places;

@@ -351,12 +351,11 @@ auto basic_domain<Mode>::put_folder(std::filesystem::path folder, const put_opti
 template <class Mode>
 auto basic_domain<Mode>::get_folder(const eris_capability& content, std::filesystem::path folder) const
     -> result<unit> {
-  return with_blocks<unit>(mode_, state_->parts, id(),
-                           [=, parts = state_->parts](node_blocks& blocks, const identity& domain) {
-                             return retry_as_newcomer(parts->core(), [&] {
-                               return internal::get_folder(blocks, {domain, content}, folder);
-                             });
-                           });
+  return with_blocks<unit>(
+      mode_, state_->parts, id(), [=, parts = state_->parts](node_blocks& blocks, const identity& domain) {
+        return retry_as_newcomer(parts->core(),
+                                 [&] { return internal::get_folder(blocks, {domain, content}, folder); });
+      });
 }
 
 template class basic_domain<blocking>;

@@ -35,7 +35,7 @@ expected<unit> make_data_dir(const std::filesystem::path& directory) {
 expected<unit> check_writable(const std::filesystem::path& directory) {
   if (::faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return ok();
   const bool is_mounted_so = errno == EROFS;
-  struct stat info {};
+  struct stat info{};
   const bool is_foreign = ::stat(directory.c_str(), &info) == 0 && info.st_uid != ::geteuid();
   return error{errc::io_error, "the data directory " + directory.string() +
                                    (is_mounted_so ? " is on a read-only file system"

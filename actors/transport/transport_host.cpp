@@ -396,9 +396,7 @@ transport_host::byte_sink transport_host::accept_stream(const byte_sink& output)
             s->link = link;
             for (const auto& data : std::exchange(s->early, {})) write_to_link(link, data);
           },
-          [s](const caf::error&) {
-            *s = {caf::strong_actor_ptr{}, {}};
-          });
+          [s](const caf::error&) { *s = {caf::strong_actor_ptr{}, {}}; });
   return [this, s](byte_view data) {
     if (!s->link)
       s->early.push_back(to_bytes(data));

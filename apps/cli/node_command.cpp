@@ -426,9 +426,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
       "Example:\n  hanse node schema >config.schema.json");
   add_command(
       node, context, "requests", "Print the requests of the control socket and their results as JSON, for tools",
-      [](command_context& c) {
-        c.out << to_line({{"requests", request_catalogue()}}, 2) << '\n';
-      },
+      [](command_context& c) { c.out << to_line({{"requests", request_catalogue()}}, 2) << '\n'; },
       "Example:\n  hanse node requests >requests.json");
 
   add_question<status_request>(node, context, "status", "Show identity, addresses, ticket and counts of a running node",

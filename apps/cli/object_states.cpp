@@ -127,7 +127,7 @@ void list_states(command_context& c, const states_options& o) {
 
 /// Returns how long a file has certainly not been written to, or 0 for a pipe. File systems round the time down.
 time_ms age_of_input(const std::string& file) {
-  struct stat about {};
+  struct stat about{};
   const auto failed = file == "-" ? ::fstat(STDIN_FILENO, &about) : ::stat(file.c_str(), &about);
   if (failed != 0 || !S_ISREG(about.st_mode)) return 0;
   const auto [seconds, nanoseconds] = about.st_mtim;

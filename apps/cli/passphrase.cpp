@@ -50,7 +50,7 @@ struct given_passphrase {
 /// Returns the first line of a file that is not blank. Reads no further, because the file may be a pipe.
 expected<given_passphrase> read_passphrase_file(const fs::path& file) {
   HANSE_TRY(const auto fd, open_file(file));
-  struct stat info {};
+  struct stat info{};
   if (::fstat(fd.get(), &info) != 0) return io_failure(file, errno);
   if (S_ISREG(info.st_mode) && (info.st_mode & 077) != 0)
     return error{errc::bad_permissions,

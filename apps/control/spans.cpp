@@ -21,8 +21,7 @@ bool is_step_of_answer(const trace_step& step) {
 /// Returns the step at which the answer has left the receiver, or has reached the caller, or null.
 const trace_step* answer_of_span(const span& s) {
   const auto last = s.is_at_receiver ? &trace_step::kind : &trace_step::event;
-  const auto found = std::ranges::find_if(
-      s.steps, [](const auto& it) { return it == "reply" || it == "fault"; }, last);
+  const auto found = std::ranges::find_if(s.steps, [](const auto& it) { return it == "reply" || it == "fault"; }, last);
   return found == s.steps.end() ? nullptr : &*found;
 }
 
@@ -108,7 +107,7 @@ json resource_of(const span& s) {
 
 } // namespace
 
-const trace_step* span::find(std::string trace_step::*member, std::string_view value) const {
+const trace_step* span::find(std::string trace_step::* member, std::string_view value) const {
   const auto found = std::ranges::find(steps, value, member);
   return found == steps.end() ? nullptr : &*found;
 }

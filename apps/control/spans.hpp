@@ -14,7 +14,7 @@ struct span {
   bool is_at_receiver = false;
   std::vector<trace_step> steps; ///< in the order of time
 
-  const trace_step* find(std::string trace_step::*member, std::string_view value) const;
+  const trace_step* find(std::string trace_step::* member, std::string_view value) const;
   bool awaits_answer() const;
 };
 

@@ -21,7 +21,7 @@ public:
   explicit stop_signals(if_ignored choice = if_ignored::take) {
     sigemptyset(&set_);
     for (int s : {SIGINT, SIGTERM, SIGHUP}) {
-      struct sigaction present {};
+      struct sigaction present{};
       ::sigaction(s, nullptr, &present);
       const bool is_left = choice == if_ignored::leave && present.sa_handler == SIG_IGN;
       if (s == SIGINT) ignores_terminal_ = is_left;

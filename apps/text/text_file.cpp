@@ -180,7 +180,7 @@ expected<unit> make_private_directory(const fs::path& directory) {
   if (::mkdir(directory.c_str(), 0700) == 0)
     return sync_folder(directory.has_filename() ? directory : directory.parent_path());
   if (errno != EEXIST) return io_failure(directory, errno);
-  struct stat info {};
+  struct stat info{};
   if (::stat(directory.c_str(), &info) != 0) return io_failure(directory, errno);
   if (!S_ISDIR(info.st_mode)) return error{errc::io_error, directory.string() + ": is no directory"};
   if (info.st_uid != ::geteuid()) return error{errc::bad_permissions, directory.string() + ": belongs to another user"};
@@ -192,7 +192,7 @@ expected<unit> make_private_directory(const fs::path& directory) {
 
 expected<file_digest> hash_file(const fs::path& file) {
   HANSE_TRY(const auto fd, open_file(file));
-  struct stat info {};
+  struct stat info{};
   if (::fstat(fd.get(), &info) != 0) return io_failure(file, errno);
   if (!S_ISREG(info.st_mode)) return error{errc::io_error, file.string() + ": is no regular file"};
   auto size = static_cast<std::size_t>(info.st_size);

@@ -23,7 +23,7 @@ public:
 
   /// `handle` is a smart pointer, or another type whose `get()` identifies the receiver.
   template <class Handle>
-  requires requires(const Handle& h) { static_cast<const void*>(h.get()); }
+    requires requires(const Handle& h) { static_cast<const void*>(h.get()); }
   receiver(Handle handle) : id_(handle.get()), handle_(std::move(handle)) {}
 
   explicit operator bool() const noexcept { return id_ != nullptr; }

@@ -43,7 +43,7 @@ time_ms topics::ended_ms(const identity& topic) const {
 }
 
 /// Also counts the records of expelled members, which only the nodes have that heard them in time.
-time_ms topics::impl::latest_in_records(const identity& topic, time_ms replica_record::*date) const {
+time_ms topics::impl::latest_in_records(const identity& topic, time_ms replica_record::* date) const {
   const auto advert = adverts_.find(topic);
   const auto all = advert != adverts_.end() ? replicas_.find({advert->second.value.domain, topic}) : replicas_.end();
   time_ms latest = 0;

@@ -123,7 +123,7 @@ struct capacity {
 /// What is known of a limit beside its size.
 struct limit_traits {
   const char* name;
-  limit capacity::*member;
+  limit capacity::* member;
   std::size_t memory_each;    ///< bytes of memory for each unit of its size; 0: it is a limit on the disk
   std::size_t part_of_memory; ///< it may take the node's memory divided by this number
 };

@@ -59,20 +59,13 @@ struct voter {
 
   void poll(const std::string& subject) {
     context.certify<std::string, voter_actor>(self, replicas, think_atom_v, subject)
-        .then(
-            [this](const auto& agreed) {
-              context.event("agreed", {{"on", agreed->result}});
-            },
-            [this](const hanse::error& why) {
-              context.event("no_agreement", {{"why", to_string(why)}});
-            });
+        .then([this](const auto& agreed) { context.event("agreed", {{"on", agreed->result}}); },
+              [this](const hanse::error& why) { context.event("no_agreement", {{"why", to_string(why)}}); });
   }
 
   voter_actor::behavior_type make_behavior() {
     return {
-        [this](cast_atom, const std::string& block) {
-          return context.sign(vote{1, block}, "chain 1");
-        },
+        [this](cast_atom, const std::string& block) { return context.sign(vote{1, block}, "chain 1"); },
         [this](const hanse::signed_value<vote>& v) { on_vote(v); },
         [this](decided_atom) -> caf::result<hanse::certificate<vote>> {
           if (auto decided = context.store().get<hanse::certificate<vote>>("decided")) return *decided;

@@ -72,11 +72,8 @@ struct state {
     context.event("sent");
     if (given.hops > 0) return hanse::compat::send(self, any_peer(), now_ms(), given.hops);
     hanse::compat::request(self, any_peer(), std::chrono::seconds{1}, now_ms(), context.node_name())
-        .then(
-            [this](std::int64_t sent_ms) {
-              context.event("answered", {{"took_ms", now_ms() - sent_ms}});
-            },
-            [this](const caf::error&) { context.event("failed"); });
+        .then([this](std::int64_t sent_ms) { context.event("answered", {{"took_ms", now_ms() - sent_ms}}); },
+              [this](const caf::error&) { context.event("failed"); });
   }
 
   /// The helper is no engine, so the result of its one-way message comes back to a reference.

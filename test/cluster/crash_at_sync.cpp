@@ -11,7 +11,7 @@ namespace {
 
 int count_sync(long call, int file) {
   const char* counter = std::getenv("CRASH_AT_SYNC");
-  struct stat info {};
+  struct stat info{};
   if (counter && stat(counter, &info) == 0 && (info.st_size == 0 || truncate(counter, info.st_size - 1) != 0)) {
     unlink(counter);
     kill(getpid(), SIGKILL);

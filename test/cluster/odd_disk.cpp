@@ -40,7 +40,7 @@ extern "C" int renameat2(int from_folder, const char* from, int to_folder, const
 }
 
 extern "C" int fsync(int file) {
-  struct stat info {};
+  struct stat info{};
   const bool is_folder = ::fstat(file, &info) == 0 && S_ISDIR(info.st_mode);
   return is_folder && lacks("dirsync") ? fail_with(EINVAL) : call(SYS_fsync, file);
 }

@@ -34,9 +34,7 @@ struct state {
     for (std::int64_t number = 1; number <= tells; ++number)
       self->run_delayed(std::chrono::seconds{number}, [this, number] { tell_any(number); });
     return {[this](const std::string& order, const std::string& name) { return obey(order, name); },
-            [this](std::int64_t sent_ms) {
-              context.event("heard", {{"took_ms", now_ms() - sent_ms}});
-            }};
+            [this](std::int64_t sent_ms) { context.event("heard", {{"took_ms", now_ms() - sent_ms}}); }};
   }
 
   std::int64_t now_ms() const { return static_cast<std::int64_t>(context.now_ms()); }

@@ -65,7 +65,7 @@ cost_watch::cost_watch(const target& watched, const std::vector<bytes>& examples
 }
 
 std::string cost_watch::excess_of(byte_view input) const {
-  const auto limit = [&](std::uint64_t cost::*part) {
+  const auto limit = [&](std::uint64_t cost::* part) {
     return 2 * (fixed_.*part) + allowed_at_once.*part + allowed_for_each_byte.*part * input.size();
   };
   for (int timings = 1;; ++timings) {

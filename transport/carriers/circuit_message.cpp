@@ -63,8 +63,7 @@ expected<circuit_ack> circuit_message::ack() const {
 
 error circuit_message::reason() const {
   std::string detail{as_text(data).substr(0, close_detail_max)};
-  std::ranges::replace_if(
-      detail, [](char c) { return c < ' ' || c > '~'; }, '?');
+  std::ranges::replace_if(detail, [](char c) { return c < ' ' || c > '~'; }, '?');
   return {value == 0 || value > UINT8_MAX ? errc::link_closed : static_cast<errc>(value), std::move(detail)};
 }
 

@@ -24,9 +24,7 @@ public:
     system.thread_started();
 #endif
   }
-  ~hooked_thread() {
-    leave();
-  }
+  ~hooked_thread() { leave(); }
   hooked_thread(const hooked_thread&) = delete;
   hooked_thread& operator=(const hooked_thread&) = delete;
 

@@ -32,8 +32,7 @@ void register_types() {
         caf::detail::make_meta_object<caf::type_by_id_t<Ids>>(caf::type_name<caf::type_by_id_t<Ids>>::value)...};
     for (std::size_t i = 0; i < types.size(); ++i) check_type_id_is_free(Block::begin + i, types[i]);
     caf::detail::set_global_meta_objects(Block::begin, {types.data(), types.size()});
-  }
-  (caf::detail::make_type_id_sequence<Block>{});
+  }(caf::detail::make_type_id_sequence<Block>{});
 }
 
 /// Registers a type that is in no block. The name must outlive all actor systems.

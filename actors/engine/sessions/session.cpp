@@ -218,8 +218,7 @@ void session::stop_waiting_for_hello(compat::host_type* host) {
 }
 
 void session::ping() {
-  (void)ask(
-      {.is = session_frame::kind::find}, {}, [](const answer&, auto*) {}, nullptr);
+  (void)ask({.is = session_frame::kind::find}, {}, [](const answer&, auto*) {}, nullptr);
 }
 
 void session::tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host) {

@@ -287,9 +287,8 @@ private:
   /// Writes named values as a map. Msgpack orders texts by their length first.
   template <class Value>
   bool write_named(std::vector<std::pair<const std::string*, Value>> entries, const auto& write_value) {
-    std::ranges::sort(entries, {}, [](const auto& e) {
-      return std::pair{e.first->size(), std::string_view{*e.first}};
-    });
+    std::ranges::sort(entries, {},
+                      [](const auto& e) { return std::pair{e.first->size(), std::string_view{*e.first}}; });
     out.map(entries.size());
     for (const auto& [name, value] : entries) {
       out.text(*name);

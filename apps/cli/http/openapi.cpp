@@ -60,8 +60,7 @@ json as_content(json schema) {
 
 /// Returns a name that every generator takes for an identifier.
 std::string identifier_of(std::string name) {
-  std::ranges::replace_if(
-      name, [](char c) { return !std::isalnum(c, std::locale::classic()); }, '_');
+  std::ranges::replace_if(name, [](char c) { return !std::isalnum(c, std::locale::classic()); }, '_');
   return name;
 }
 

@@ -67,9 +67,8 @@ expected<destination> find_in_domain(node_link& node, const service_name& name) 
   if (engines.empty() || status.domains.empty())
     return error{errc::engine_down,
                  "no engine in " + name.target + " speaks " + name.protocol + "; see `hanse engines`"};
-  std::ranges::sort(engines, {}, [&](const listed_engine& e) {
-    return std::tuple{!e.present, -minor_of(e), ~e.version};
-  });
+  std::ranges::sort(engines, {},
+                    [&](const listed_engine& e) { return std::tuple{!e.present, -minor_of(e), ~e.version}; });
   return destination{to_string(status.domains.front().domain), name.protocol, std::move(engines)};
 }
 

@@ -183,7 +183,7 @@ json shard_store::hash_new_reads() {
   for (const auto& file : files) {
     const auto within = file.lexically_relative(fs::current_path(no_current_folder));
     const auto name = (within.empty() || *within.begin() == ".." ? file : within).string();
-    struct stat status {};
+    struct stat status{};
     if (reads_.contains(name) || ::stat(file.c_str(), &status) != 0 ||
         std::tie(status.st_ctim.tv_sec, status.st_ctim.tv_nsec) > std::tie(opened_.tv_sec, opened_.tv_nsec))
       continue;

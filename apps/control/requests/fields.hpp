@@ -76,9 +76,7 @@ struct field_list {
 };
 
 template <class T>
-concept has_fields = requires(T& value, field_list& f) {
-  value.fields(f);
-};
+concept has_fields = requires(T& value, field_list& f) { value.fields(f); };
 
 /// Where a value is in its message, and what was wrong so far.
 struct field_reading {
@@ -127,7 +125,8 @@ struct form {
 };
 
 template <std::unsigned_integral T>
-requires(!std::is_same_v<T, bool>) struct form<T> {
+  requires(!std::is_same_v<T, bool>)
+struct form<T> {
   static void read(const nlohmann::json& from, void* to, const field_reading& reading) {
     *static_cast<T*>(to) = static_cast<T>(read_unsigned(from, std::numeric_limits<T>::max(), reading));
   }
@@ -163,7 +162,8 @@ struct form<std::optional<T>> {
 nlohmann::json describe_container(const char* type, nlohmann::json items);
 
 template <class T>
-requires(!std::is_same_v<T, std::byte>) struct form<std::vector<T>> {
+  requires(!std::is_same_v<T, std::byte>)
+struct form<std::vector<T>> {
   static void read(const nlohmann::json& from, void* to, const field_reading& reading) {
     if (!reading.expect(from.is_array(), "a list", from)) return;
     auto& items = *static_cast<std::vector<T>*>(to);

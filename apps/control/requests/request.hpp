@@ -29,9 +29,7 @@ struct request_info {
 };
 
 template <class T>
-concept request_type = has_fields<T> && has_fields<typename T::reply> && requires {
-  request_info{T::info};
-};
+concept request_type = has_fields<T> && has_fields<typename T::reply> && requires { request_info{T::info}; };
 
 /// The reply of a request that has nothing to report.
 struct empty_reply {

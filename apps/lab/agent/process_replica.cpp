@@ -48,8 +48,7 @@ public:
     config.metrics.port = 0;
     config.control.has_agent = false;
     config.control.clock_ahead_ms += test::twin_ahead_ms;
-    twin_.emplace(
-        config, node_secrets{key_, {}}, [this](const error& why) { agent_.require(why); }, &n.core()->system);
+    twin_.emplace(config, node_secrets{key_, {}}, [this](const error& why) { agent_.require(why); }, &n.core()->system);
     return twin_->start(nullptr, [this](node_options& o) {
       auto tuning = std::make_shared<node_tuning>(*o.tuning);
       tuning->schemes.clear();

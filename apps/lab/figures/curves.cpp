@@ -56,7 +56,7 @@ bool variant_curves::has_holes() const {
   return std::ranges::any_of(points, [&](double at) { return seeds_at(at) < seeds; });
 }
 
-std::vector<double> variant_curves::collect(std::map<double, double> measured_curve::*member, double at) const {
+std::vector<double> variant_curves::collect(std::map<double, double> measured_curve::* member, double at) const {
   std::vector<double> all;
   for (const auto* curve : curves_) {
     all.push_back(curve && member == &measured_curve::values ? curve->elsewhere : NAN);

@@ -25,7 +25,7 @@ public:
   bool has_holes() const;
 
 private:
-  std::vector<double> collect(std::map<double, double> measured_curve::*member, double at) const;
+  std::vector<double> collect(std::map<double, double> measured_curve::* member, double at) const;
 
   std::vector<const measured_curve*> curves_; ///< by seed; null for a run without the figure
 };

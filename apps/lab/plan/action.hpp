@@ -156,8 +156,7 @@ private:
   template <class What>
   struct model final : any_kind {
     static constexpr bool is_fault = requires { &What::perform; };
-    static constexpr bool has_end = requires { &What::until_ms; }
-    , has_length = requires { &What::down_ms; };
+    static constexpr bool has_end = requires { &What::until_ms; }, has_length = requires { &What::down_ms; };
 
     explicit model(What given) : what(std::move(given)) {}
 

@@ -28,7 +28,8 @@ template <class E>
 inline constexpr std::array<std::string_view, 0> words{};
 
 template <class E>
-requires(!words<E>.empty()) constexpr std::string_view to_string(E value) noexcept {
+  requires(!words<E>.empty())
+constexpr std::string_view to_string(E value) noexcept {
   return words<E>[static_cast<std::size_t>(value)];
 }
 

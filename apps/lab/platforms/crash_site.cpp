@@ -44,7 +44,7 @@ void report_crash_site_to(int fd) {
     const stack_t stack{own_stack.data(), 0, own_stack.size()};
     ::sigaltstack(&stack, nullptr);
   }
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_sigaction = note_fatal_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   for (const int signal : {SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL, SIGTRAP})

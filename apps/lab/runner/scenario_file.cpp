@@ -118,7 +118,7 @@ struct key_reader {
   void key(const char* key, bool& value) { value = in.flag(key, value); }
 
   template <class E>
-  requires std::is_enum_v<E>
+    requires std::is_enum_v<E>
   void key(const char* key, E& value) {
     in.note_schema(key, {{"default", std::string{sim::to_string(value)}}});
     if (in.has(key)) value = value_of<E>(in.choice(key, all_words<E>()));
@@ -206,7 +206,7 @@ struct key_writer {
   static ordered_json json_of(const T& value) {
     if constexpr (std::is_enum_v<T>) {
       return std::string{sim::to_string(value)};
-    } else if constexpr (requires(key_writer & keys) { sim::visit_keys(keys, value); }) {
+    } else if constexpr (requires(key_writer& keys) { sim::visit_keys(keys, value); }) {
       key_writer keys;
       sim::visit_keys(keys, value);
       if constexpr (std::same_as<T, sim::link_rule>)

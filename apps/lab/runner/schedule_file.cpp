@@ -92,8 +92,10 @@ struct action_key_reader {
   }
 
   template <class Choice>
-  requires std::is_enum_v<Choice>
-  void operator()(Choice* value) const { choose(value, {sim::words<Choice>.begin(), sim::words<Choice>.end()}); }
+    requires std::is_enum_v<Choice>
+  void operator()(Choice* value) const {
+    choose(value, {sim::words<Choice>.begin(), sim::words<Choice>.end()});
+  }
 
   sim::field_value field_value_of(const json& value) const {
     const auto body = body_from_text(to_line(json::array({value})));
@@ -164,8 +166,10 @@ struct action_key_writer {
   void operator()(sim::topic_index* topic) const { out[key.name] = s.topics.at(std::to_underlying(*topic)).name; }
 
   template <class Choice>
-  requires std::is_enum_v<Choice>
-  void operator()(Choice* value) const { out[key.name] = sim::to_string(*value); }
+    requires std::is_enum_v<Choice>
+  void operator()(Choice* value) const {
+    out[key.name] = sim::to_string(*value);
+  }
 
   void operator()(sim::field_value* value) const { out[key.name] = plain(*value); }
   void operator()(std::vector<sim::field_test>* tests) const {

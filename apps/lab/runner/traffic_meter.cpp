@@ -52,7 +52,7 @@ void traffic_meter::note_growth(traffic_sample& before, traffic_sample now) {
     before = now;
     return;
   }
-  const auto grow = [&](std::uint64_t traffic_sample::*counter, std::uint64_t most = UINT64_MAX) {
+  const auto grow = [&](std::uint64_t traffic_sample::* counter, std::uint64_t most = UINT64_MAX) {
     const auto growth = std::min(most, now.*counter - std::min(now.*counter, before.*counter));
     before.*counter += growth;
     return growth;

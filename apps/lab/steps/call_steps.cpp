@@ -99,7 +99,7 @@ step_action inject(step_reader& r) {
   for (const auto& code : reasons) r.check_code("counted_as", code);
   if (reasons.empty())
     reasons = kind == "broken_signature" || !claim.node.empty() ? std::vector<std::string>{"bad_signature"}
-              : kind == "replay"                                ? std::vector<std::string>{"replayed"}
+              : kind == "replay" ? std::vector<std::string>{"replayed"}
                                  : std::vector<std::string>{"not_hosted", "wrong_signer", "wrong_peer"};
   return [=](step_work& w) -> step_result {
     const auto drops = [&]() -> expected<std::uint64_t> {

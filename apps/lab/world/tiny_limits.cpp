@@ -8,7 +8,7 @@ namespace {
 using hanse::internal::capacity;
 
 struct tiny_range {
-  hanse::internal::limit capacity::*member;
+  hanse::internal::limit capacity::* member;
   std::size_t least, most;
   std::size_t for_each_node = 0;
 };

@@ -272,8 +272,7 @@ expected<unique_fd> claim_hidden_folder(const fs::path& hidden, const fs::path& 
   const bool is_new = ::mkdir(hidden.c_str(), S_IRWXU) == 0;
   if (!is_new && errno != EEXIST) return io_failure(backup, errno);
   unique_fd folder{::open(hidden.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
-  struct stat opened {
-  }, named{};
+  struct stat opened{}, named{};
   if (folder.get() < 0 || ::fstat(folder.get(), &opened) != 0) return io_failure(hidden, errno);
   if (!is_new && (opened.st_uid != ::geteuid() || (opened.st_mode & 077) != 0))
     return error{errc::already_exists, hidden.string() + " is not yours alone; remove it"};

@@ -235,7 +235,7 @@ expected<content_get_request::reply> content_get(const node_parts& n, const node
     return keep_waiting();
   };
   HANSE_TRY(wish.is_folder, r.is_kept && !r.is_folder && !r.is_raw ? is_stored_folder(n, wish, watch) : r.is_folder);
-  struct stat is {};
+  struct stat is{};
   const bool is_written = client.file >= 0 && wish.is_folder == r.is_folder;
   if (is_written && ::fstat(client.file, &is) != 0) return failure_of("write", errno);
   std::optional<bool> is_listing;

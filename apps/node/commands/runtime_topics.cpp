@@ -313,8 +313,7 @@ expected<topic_subscribe_request::reply> topic_subscribe(const node_parts& n, pr
 /// A topic whose advert has not come yet is not joined either.
 expected<topic_joined_request::reply> wait_until_joined(const node_parts& n, const topic_joined_request& r) {
   HANSE_TRY(const auto topic, resolve_topic(n, r.topic));
-  const auto joined = n.topics->await(
-      topic, [](const topic_report& now) { return now.info.joined; }, r.wait_ms);
+  const auto joined = n.topics->await(topic, [](const topic_report& now) { return now.info.joined; }, r.wait_ms);
   if (!joined && joined.code() != errc::timed_out && joined.code() != errc::not_found) return joined.error();
   return topic_joined_request::reply{joined.has_value()};
 }

@@ -18,7 +18,7 @@ using nlohmann::ordered_json;
 
 struct kind_of_protocol {
   const char* name;
-  stack_protocol protocol_stack::*member;
+  stack_protocol protocol_stack::* member;
 };
 constexpr std::array<kind_of_protocol, 3> protocol_kinds{{{"membership", &protocol_stack::membership},
                                                           {"dissemination", &protocol_stack::dissemination},

@@ -57,8 +57,7 @@ public:
     bytes sealed;
   };
 
-  mirror_tables(
-      std::string address, const key_pair& node, std::function<bool()> gives_up = [] { return false; });
+  mirror_tables(std::string address, const key_pair& node, std::function<bool()> gives_up = [] { return false; });
 
   /// Creates the tables if there are none. It waits for a commit under way, and until the standbys have all commits.
   expected<unit> settle();

@@ -359,9 +359,8 @@ expected<json> parse_json(std::string_view text, std::size_t depth_max) {
 
 expected<json> parse_json_strictly(std::string_view text, std::size_t depth_max) {
   try {
-    return parse_with_bytes(text, [=](std::string_view plain) {
-      return line_scanner{plain, depth_max, false}.parse();
-    });
+    return parse_with_bytes(text,
+                            [=](std::string_view plain) { return line_scanner{plain, depth_max, false}.parse(); });
   } catch (const std::runtime_error& e) {
     return error{errc::bad_value, e.what()};
   }

@@ -24,12 +24,8 @@ struct following {
       : self(self), context(std::move(context)), run(std::move(run)) {}
 
   scripted_actor::behavior_type make_behavior() {
-    return {[this](run_atom, const std::string& word) {
-              return run({self, context}, word);
-            },
-            [this](const std::string& word) {
-              run({self, context}, word);
-            }};
+    return {[this](run_atom, const std::string& word) { return run({self, context}, word); },
+            [this](const std::string& word) { run({self, context}, word); }};
   }
 
   scripted_actor::pointer self;

@@ -69,9 +69,7 @@ int read_streams(caf::actor_system& system, hanse::node& server, hanse::node& cl
       self->observe_as<std::int32_t>(numbers, 50, 10).take(1000).for_each(add);
     });
   });
-  caf::scoped_actor {
-    system
-    } -> wait_for(reader);
+  caf::scoped_actor{system}->wait_for(reader);
   caf::anon_send_exit(counter, caf::exit_reason::user_shutdown);
   std::cout << "the sum is " << sum << ", and the source made " << made << " numbers" << std::endl;
   return sum == 2 * 500'500 && made < 3000 ? 0 : 1;

@@ -100,11 +100,9 @@ struct process {
 
   knock next_knock() {
     knock got;
-    self->receive(
-        [&got](const caf::strong_actor_ptr& sender, const std::string& caller, bool is_async) {
-          got = {sender, caller, is_async};
-        },
-        caf::after(20s) >> [] { FAIL_CHECK("nobody knocks"); });
+    self->receive([&got](const caf::strong_actor_ptr& sender, const std::string& caller,
+                         bool is_async) { got = {sender, caller, is_async}; },
+                  caf::after(20s) >> [] { FAIL_CHECK("nobody knocks"); });
     return got;
   }
 

@@ -86,16 +86,14 @@ public:
   enum class reader : std::uint8_t { quick, slow, paused, cut_off };
 
   explicit stopping_hub(std::uint64_t seed)
-      : random_(seed), has_sessions_(random_.below(2) == 0),
-        link_(link_of_remoting()), crew_{seed,
-                                         {.adjust = [this](const std::string&, node_options& options,
-                                                           node_tuning& tuning) {
-                                           tuning.replaces_middleman = has_sessions_;
-                                           if (has_sessions_) tuning.link = link_;
-                                           options.sink = [this](log_level, std::string_view event, const log_fields&) {
-                                             has_logged_loss_ |= event == "stopped_with_undelivered_messages";
-                                           };
-                                         }}} {}
+      : random_(seed), has_sessions_(random_.below(2) == 0), link_(link_of_remoting()),
+        crew_{seed, {.adjust = [this](const std::string&, node_options& options, node_tuning& tuning) {
+                tuning.replaces_middleman = has_sessions_;
+                if (has_sessions_) tuning.link = link_;
+                options.sink = [this](log_level, std::string_view event, const log_fields&) {
+                  has_logged_loss_ |= event == "stopped_with_undelivered_messages";
+                };
+              }}} {}
 
   void judge() {
     for (const auto* worker : {"a", "b"}) load(worker, static_cast<reader>(random_.below(4)));

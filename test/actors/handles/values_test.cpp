@@ -92,9 +92,8 @@ TEST_CASE("a dynamically typed actor can be hosted behind a typed interface") {
 
 TEST_CASE("a type that cannot travel is named when its engine is hosted, and when it is sent") {
   two_sides s;
-  const private_actor actor = s.w.actors().spawn([]() -> private_actor::behavior_type {
-    return {[](shop::local_only) {}, [](bool) {}};
-  });
+  const private_actor actor =
+      s.w.actors().spawn([]() -> private_actor::behavior_type { return {[](shop::local_only) {}, [](bool) {}}; });
   const auto far = s.w["near"].remote<private_actor>(s.w["far"].host(actor)->id);
   CHECK(s.warned("types_cannot_travel"));
   CHECK(to_string(s.w.ask<void>(far, shop::local_only{}).error()).find("shop::local_only") != std::string::npos);

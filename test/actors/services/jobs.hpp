@@ -107,9 +107,7 @@ struct worker {
   worker(worker_actor::pointer, std::vector<std::string>* done) : done(done) {}
   worker_actor::behavior_type make_behavior() {
     return {
-        [this](const job& j) {
-          return receipt{done->emplace_back(j.text), {{std::to_string(j.priority)}}};
-        },
+        [this](const job& j) { return receipt{done->emplace_back(j.text), {{std::to_string(j.priority)}}}; },
         [this](const complaint& c) { done->push_back(c.reason); },
     };
   }

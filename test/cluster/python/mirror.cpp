@@ -43,7 +43,7 @@ struct kelvin {
 };
 
 template <class Inspector, class Temperature>
-requires std::is_same_v<Temperature, celsius> || std::is_same_v<Temperature, kelvin>
+  requires std::is_same_v<Temperature, celsius> || std::is_same_v<Temperature, kelvin>
 bool inspect(Inspector& f, Temperature& x) {
   return f.object(x).fields(f.field("degrees", x.degrees));
 }

@@ -46,7 +46,7 @@ verdict check_plan(const plan& p) {
   const auto none = [&v](const char* promise, const auto& found) {
     if (!found.empty()) v.broken[promise].assign(found.begin(), found.end());
   };
-  const auto same = [&](const char* promise, lines record::*part) {
+  const auto same = [&](const char* promise, lines record::* part) {
     const auto of = [&](const record& r) {
       auto all = r.*part;
       std::erase_if(all, [&](const auto& line) { return with.overflowed.contains(line); });

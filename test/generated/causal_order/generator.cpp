@@ -248,9 +248,6 @@ private:
 generated::generator generated::make_generator(const flag_set& flags) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::order_types>();
-  return {.run =
-              [is_clean = flags.contains("--clean")](hanse::test::world& w) {
-                order::story{w, is_clean}.tell();
-              },
+  return {.run = [is_clean = flags.contains("--clean")](hanse::test::world& w) { order::story{w, is_clean}.tell(); },
           .known_flags = {"--clean"}};
 }

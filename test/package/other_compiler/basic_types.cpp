@@ -99,9 +99,7 @@ hanse::expected<hanse::unit> run(caf::actor_system& system) {
           [&](const basic::fields& got) {
             if (got == sent) result = hanse::ok();
           },
-          [&](const caf::error& why) {
-            result = hanse::error{hanse::errc::bad_value, to_string(why)};
-          });
+          [&](const caf::error& why) { result = hanse::error{hanse::errc::bad_value, to_string(why)}; });
   for (const int written : {-61, 195}) HANSE_CHECK(hanse::decode_body<char>(*hanse::encode_body(written)));
   // CAF 0.18 does not align a message's values for this type, so it is no field.
   HANSE_CHECK(hanse::decode_body<long double>(*hanse::encode_body(0.125L)));

@@ -53,8 +53,7 @@ TEST_CASE("waiting messages: what follows the streams also waits for messages wi
   waiting_room w;
   const reliable_unicast streams{w.s.random};
   REQUIRE(w.hold_for_id(message_kind::tell));
-  w.part.hold_behind(
-      {}, [] {}, w.s.now);
+  w.part.hold_behind({}, [] {}, w.s.now);
   CHECK(w.part.take_followers(streams, w.s.now).empty());
   SUBCASE("the ids come") {
     w.part.take_without_id();
