@@ -13,7 +13,7 @@ LAYERS = "crypto", "protocols", "transport", "domains", "actors", "apps"
 # The manual's examples and other projects have these names.
 FOREIGN = {"ASAN_OPTIONS", "OPENSSL_CONF", "YOUR_BLOCKS", "bad_certificate", "caf_io", "csearch_path", "certificate_unknown", "desk_engine", "detect_leaks",
            "my_engine", "order_number", "remote_spawn", "test_count", "test_greeter", "test_greeter_faults", "third_party",
-           "stock_actor", "stock_types", "publish_local_groups", "remote_group", "spawn_broker", "spawn_client"}
+           "stock_actor", "stock_interface", "stock_types", "publish_local_groups", "remote_group", "spawn_broker", "spawn_client"}
 
 
 def files_in(*folders):

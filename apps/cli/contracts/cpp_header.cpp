@@ -1,10 +1,10 @@
-// Writes the structs, their type ids and the typed actor of an interface.
+// Writes the structs of an interface, and the class that declares its methods. If a handler cannot be a method, the
+// header also gets a typed actor, which can have any handler.
 //
 // A C++ engine picks its handler by the names of the arguments' types, without namespaces. So the header gives each
 // argument the name that it has at the described engine.
 #include "hanse/cli/contracts/generated_code.hpp"
 
-#include "hanse/crypto/hash.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
@@ -16,6 +16,8 @@
 namespace hanse::app::contract {
 namespace {
 
+using namespace std::string_view_literals;
+
 constexpr std::string_view cpp_keywords =
     "alignas alignof and and_eq asm auto bitand bitor bool break case catch char char8_t char16_t char32_t class compl "
     "concept const consteval constexpr constinit const_cast continue co_await co_return co_yield decltype default "
@@ -25,11 +27,24 @@ constexpr std::string_view cpp_keywords =
     "thread_local throw true try typedef typeid typename union unsigned using virtual void volatile wchar_t while xor "
     "xor_eq EOF NULL assert errno linux stderr stdin stdout unix inspect caf std hanse";
 
-/// Each header has a block of type ids of its own. Its place follows from the protocol's name.
-constexpr unsigned first_block_id = 10'000, block_ids = 256, block_places = 200;
+constexpr std::size_t methods_max = 85;
 
 error no_cpp_type(const std::string& why) {
   return {errc::bad_type, why};
+}
+
+error cannot_name(const std::string& original) {
+  return no_cpp_type("the header cannot give a type the name " + literal_of(original) +
+                     "; at the engine, put that type into a struct with a name of its own");
+}
+
+/// The name of a method or a field travels without a final "_". So a keyword can have one, and `from_` needs another.
+std::string spelt(const std::string& name) {
+  return name.ends_with('_') ? name + '_' : name;
+}
+
+bool travels_as(const std::string& own, const std::string& name) {
+  return own == name + '_' || (own == name && !own.ends_with('_'));
 }
 
 /// Splits "a,b<c,d>" into "a" and "b<c,d>".
@@ -40,7 +55,7 @@ std::vector<std::string> split_type_names(std::string_view names) {
     depth += (c == '<') - (c == '>');
     if (c == ',' && depth == 0)
       all.emplace_back();
-    else
+    else if (c != ' ')
       all.back() += c;
   }
   return all;
@@ -49,70 +64,44 @@ std::vector<std::string> split_type_names(std::string_view names) {
 class header_writer final : code_writer {
 public:
   header_writer(const interface& engine, const protocol_id& protocol)
-      : engine_(engine), protocol_(protocol), space_(name_scope{cpp_keywords}.take(namespace_of(engine, protocol))),
-        block_(as_identifier(protocol.name) + "_types"), actor_(names_.take(as_identifier(protocol.name) + "_actor")) {}
+      : engine_(engine), protocol_(literal_of(to_string(protocol))), space_(namespace_of(engine, protocol)),
+        prefix_(space_.empty() ? "::" : "::" + space_ + "::"),
+        class_(names_.take(as_identifier(protocol.name) + "_interface")),
+        actor_(names_.take(as_identifier(protocol.name) + "_actor")) {}
 
   generated_code write() {
-    generated_code code;
-    std::vector<std::string> signatures;
-    for (const auto& h : engine_.handlers) {
-      open_.clear();
-      if (const auto added = add_signatures(h, signatures); !added)
-        code.left_out.push_back(literal_of(h.full_name) + ": " + added.error().detail);
-    }
-    if (signatures.empty()) return code;
-    const auto hash = blake2b_256({as_byte_view(protocol_.name)});
-    const auto first_id = first_block_id + block_ids * (std::to_integer<unsigned>(hash.bytes[0]) % block_places);
-    code.text = std::format(
-        R"(// The interface of a protocol. `hanse engine generate` has written it from an engine's description.
-#pragma once
-
-#include <hanse/engine.hpp>
-
-{}
-namespace {} {{
-{}
-}} // namespace {}
-
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wunused-const-variable" // CAF defines a constant for each atom, which only callers use
-CAF_BEGIN_TYPE_ID_BLOCK({}, {}) // change this number if another block has the same ids
-{}CAF_END_TYPE_ID_BLOCK({})
-#pragma GCC diagnostic pop
-
-namespace {} {{
-
-using {} = caf::typed_actor<
-    {}>;
-
-}} // namespace {}
-
-HANSE_PROTOCOL({}::{}, {})
-)",
-        includes(), space_, definitions_, space_, block_, first_id, type_ids_, block_, space_, actor_,
-        joined(signatures, ",\n    "), space_, space_, actor_, literal_of(to_string(protocol_)));
-    return code;
+    for (const auto& h : engine_.handlers)
+      if (const auto added = add_handler(h); !added)
+        code_.left_out.push_back(literal_of(h.full_name) + ": " + added.error().detail);
+    if (signatures_.empty()) return code_;
+    body_ += inspects_; // all structs are complete here
+    if (!methods_.empty())
+      body_ += std::format("\nstruct {} {{\n  static constexpr auto protocol = {};\n\n{}  HANSE_METHODS({})\n}};\n",
+                           class_, protocol_, declarations_, joined(methods_));
+    if (!code_.notes.empty())
+      body_ += std::format("\nusing {} = caf::typed_actor<\n    {}>;\n", actor_, joined(signatures_, ",\n    "));
+    auto& text = code_.text;
+    text = "// The interface of a protocol. `hanse engine generate` has written it from an engine's description.\n"
+           "#pragma once\n\n#include <hanse/engine.hpp>\n\n";
+    for (const auto& header : headers_) text += std::format("#include <{}>\n", header);
+    text += space_.empty() ? body_ : std::format("\nnamespace {0} {{\n{1}\n}} // namespace {0}\n", space_, body_);
+    if (!code_.notes.empty()) text += std::format("\nHANSE_PROTOCOL({}{}, {})\n", prefix_, actor_, protocol_);
+    return code_;
   }
 
 private:
   /// The alternatives of a variant travel with their namespaces, so the header takes that of the engine's structs.
   static std::string namespace_of(const interface& engine, const protocol_id& protocol) {
+    const auto is_word = [](auto word) { return is_identifier(std::string_view{word}); };
     for (const auto& type : engine.shapes)
-      for (const auto& alternative : type.kind == shape::variant && engine.is_cpp ? type.parts : std::vector<part>{})
-        if (const auto space = alternative.name.substr(0, alternative.name.rfind("::"));
-            alternative.type->kind == shape::record && space != alternative.name && is_identifier(space))
-          return space;
-    return as_identifier(protocol.name);
-  }
-
-  std::string includes() const {
-    std::string lines;
-    for (const auto& header : headers_) lines += std::format("#include <{}>\n", header);
-    return lines;
+      for (const auto& p : type.kind == shape::variant && engine.is_cpp ? type.parts : std::vector<part>{})
+        if (p.type->kind == shape::record && std::ranges::all_of(std::views::split(p.name, "::"sv), is_word))
+          return p.name.contains("::") ? p.name.substr(0, p.name.rfind("::")) : "";
+    return name_scope{cpp_keywords}.take(as_identifier(protocol.name));
   }
 
   std::string standard(const std::string& name, const std::string& inside) {
-    headers_.insert(name);
+    headers_.insert(name == "pair" ? "utility" : name);
     return std::format("std::{}<{}>", name, inside);
   }
 
@@ -135,21 +124,20 @@ private:
     case shape::identity:
       return std::string{"hanse::identity"};
     case shape::atom:
-      return atom_of(type.name);
+      return "hanse::atom<" + literal_of(spelt(type.name)) + '>';
     case shape::record:
       return struct_of(type, hint);
     case shape::variant:
-      return variant_of(type);
+      return variant_of(type.parts);
     case shape::wrapper:
       return type_of_field(type.parts[0], hint);
     case shape::list:
     case shape::map:
     case shape::tuple: {
-      const auto before = std::exchange(complete_from_, type.kind == shape::tuple ? complete_from_ : open_.size());
-      const auto inside = types_of(type.parts, hint);
-      complete_from_ = before;
-      if (!inside) return inside.error();
-      return standard(type.kind == shape::list ? "vector" : type.kind == shape::map ? "map" : "tuple", *inside);
+      const auto before = std::exchange(is_in_container_, is_in_container_ || type.kind != shape::tuple);
+      HANSE_TRY(const auto inside, types_of(type.parts, hint));
+      is_in_container_ = before;
+      return standard(type.kind == shape::list ? "vector" : type.kind == shape::map ? "map" : "tuple", inside);
     }
     case shape::any:
       if (!engine_.is_cpp)
@@ -166,24 +154,16 @@ private:
     return field.is_nullable || (field.is_optional && field.fallback_json.empty()) ? standard("optional", type) : type;
   }
 
-  expected<std::string> atom_of(const std::string& name) {
-    if (!is_identifier(name)) return no_cpp_type("the name " + literal_of(name) + " is no identifier");
-    if (atoms_.insert(name).second) type_ids_ += std::format("CAF_ADD_ATOM({}, {}, {}_atom)\n", block_, space_, name);
-    return std::format("{}::{}_atom", space_, name);
-  }
-
-  expected<std::string> variant_of(const shape& type) {
+  expected<std::string> variant_of(const std::vector<part>& alternatives) {
     if (!engine_.is_cpp) return no_cpp_type("a union of Python travels without the name of its type, which C++ needs");
     std::vector<std::string> types;
-    for (const auto& alternative : type.parts) {
-      HANSE_TRY(const auto own, type_of(*alternative.type, alternative.name));
-      if (own != alternative.name && own != "std::" + alternative.name)
-        return no_cpp_type("a variant has the alternative " + literal_of(alternative.name) +
-                           ", which this header cannot name so");
-      if (alternative.type->kind == shape::record) add_type_id(own);
+    for (const auto& p : alternatives) {
+      HANSE_TRY(const auto own, type_named(*p.type, p.name));
+      if (own.contains('<') || (own != p.name && own != "::" + p.name && own != "std::" + p.name))
+        return cannot_name(p.name);
       types.push_back(own);
     }
-    return standard("variant", joined(types, ", "));
+    return standard("variant", joined(types));
   }
 
   static std::string value_of(const part& field, const std::string& type) {
@@ -198,126 +178,186 @@ private:
     if (type.is_incomplete || type.parts.empty())
       return no_cpp_type("the description shows no fields of " + literal_of(type.name));
     if (const auto open = std::ranges::find(open_, &type, &open_struct::type); open != open_.end()) {
-      if (static_cast<std::size_t>(open - open_.begin()) >= complete_from_)
-        return no_cpp_type(literal_of(type.name) + " contains itself outside of a list");
-      if (&type != open_.back().type) definitions_ += std::format("\nstruct {};\n", open->name);
-      return space_ + "::" + open->name;
+      if (!is_in_container_) return no_cpp_type(literal_of(type.name) + " contains itself outside of a list");
+      if (&type != open_.back().type) {
+        body_ += std::format("\nstruct {};\n", open->name);
+        open_.back().has_incomplete_field = true;
+      }
+      return prefix_ + open->name;
     }
-    const auto fingerprint = fingerprint_of(type);
-    if (const auto known = written_.find(fingerprint); known != written_.end()) return known->second;
+    const auto key = engine_.is_cpp && type.name != "anonymous" ? type.name : fingerprint_of(type);
+    if (const auto known = written_.find(key); known != written_.end()) return known->second;
     const auto name = names_.take(as_identifier(type.name == "anonymous" ? hint : type.name));
     open_.push_back({&type, name});
+    const auto was_in_container = std::exchange(is_in_container_, false);
     name_scope members{cpp_keywords};
     members.take(name);
-    std::string declarations, fields;
+    std::string declarations, inspected;
+    std::vector<std::string> required, optional;
+    bool needs_inspect = false; // lists cannot rename a field, or require one after a default
     for (const auto& field : type.parts) {
       HANSE_TRY(const auto declared, type_of_field(field, field.name));
-      const auto member = members.take(as_identifier(field.name));
+      const auto member = members.take(spelt(as_identifier(field.name)));
       const bool has_fallback = !field.is_nullable && !field.fallback_json.empty();
       const auto value = has_fallback ? value_of(field, declared) : "{}";
-      declarations += std::format("  {} {} = {};\n", declared, member, value);
-      fields += std::format("f.field({}, x.{}){},\n      ", literal_of(field.name), member,
-                            has_fallback ? std::format(".fallback(decltype(x.{})({}))", member, value) : "");
+      const bool is_incomplete = std::exchange(open_.back().has_incomplete_field, false); // Clang cannot initialise it
+      declarations += std::format("  {} {}{};\n", declared, member, is_incomplete ? "" : " = " + value);
+      inspected += std::format("f.field({}, x.{}){},\n      ", literal_of(field.name), member,
+                               has_fallback ? std::format(".fallback(decltype(x.{})({}))", member, value) : "");
+      (has_fallback || !optional.empty() ? optional : required).push_back(member);
+      needs_inspect |= !travels_as(member, field.name);
+      needs_inspect |= !optional.empty() && !field.is_optional && !field.is_nullable;
     }
+    const auto unknown = required.emplace_back(members.take("unknown"));
+    auto lists = std::format("  HANSE_FIELDS({})\n", joined(required));
+    if (!optional.empty()) lists += std::format("  HANSE_OPTIONAL_FIELDS({})\n", joined(optional));
+    if (needs_inspect)
+      lists = own_inspect(name, unknown,
+                          std::format("f.object(x).fields(\n      {0}f.field(\"{1}\", x.{1}))", inspected, unknown));
     open_.pop_back();
-    definitions_ += std::format(R"(
-struct {0} {{
-{1}  hanse::unknown_fields {2} = {{}};
-
-  bool operator==(const {0}&) const = default;
-}};
-
-template <class Inspector>
-bool inspect(Inspector& f, {4}::{0}& x) {{
-  return f.object(x).fields(
-      {3}f.field("{2}", x.{2}));
-}}
-)",
-                                name, declarations, members.take("unknown"), fields, space_);
-    return written_[fingerprint] = space_ + "::" + name;
+    is_in_container_ = was_in_container;
+    return add_struct(key, name, std::format("{}  hanse::unknown_fields {} = {{}};\n{}", declarations, unknown, lists));
   }
 
-  void add_type_id(const std::string& type) {
-    if (registered_.insert(type).second) type_ids_ += std::format("CAF_ADD_TYPE_ID({}, ({}))\n", block_, type);
+  std::string add_struct(const std::string& key, const std::string& name, const std::string& members) {
+    body_ += std::format("\nstruct {0} {{\n{1}\n  bool operator==(const {0}&) const = default;\n}};\n", name, members);
+    return written_[key] = prefix_ + name;
   }
 
-  /// Returns a struct with one member `value`, which travels as that value alone.
-  std::string wrapped(const std::string& wanted, const std::string& head, const std::string& inner) {
-    const auto [known, is_new] = wrappers_.try_emplace({wanted, inner});
-    if (!is_new) return known->second;
-    const auto name = names_.take(wanted);
-    definitions_ += std::format(R"(
-{1}struct {0} {{
-  {2} value = {{}};
-}};
-
-template <class Inspector{3}>
-bool inspect(Inspector& f, {0}{4}& x) {{
-  return f.apply(x.value);
-}}
-)",
-                                name, head, inner, head.empty() ? "" : ", class... Ts", head.empty() ? "" : "<Ts...>");
-    return known->second = space_ + "::" + name;
+  /// Lets a struct travel as `how` says. Returns a list of fields, without which the struct would have no type id.
+  std::string own_inspect(const std::string& name, const std::string& any_field, const std::string& how) {
+    inspects_ += std::format("\nbool inspect(auto& f, {}& x) {{\n  return {};\n}}\n", name, how);
+    return std::format("  HANSE_FIELDS({}) // `inspect` below says what travels\n", any_field);
   }
 
-  /// Returns the type of an argument or a result, which needs a type id. `original` is its name at a C++ engine.
-  expected<std::string> type_of_value(const part& p, const std::string& hint, const std::string& original) {
+  /// Returns a type that has the name `original`, apart from namespaces.
+  expected<std::string> type_named(const shape& type, const std::string& original) {
     static const std::set<std::string> of_libraries{"caf::timespan", "caf::timestamp", "caf::actor", "hanse::digest"};
-    static const std::set<std::string> containers{"deque", "list", "set", "unordered_map", "unordered_set"};
     if (of_libraries.contains(original)) return original;
-    HANSE_TRY(auto type, type_of(p, hint));
-    if (p.type->kind == shape::atom) return type;
-    const auto wanted = as_identifier(original);
-    if (!original.empty() && wanted != as_identifier(type)) {
-      const auto inside = type.substr(type.find('<') + 1);
-      if (original.contains('<') && containers.contains(wanted) && type.contains('<'))
-        type = standard(wanted, inside.substr(0, inside.size() - 1));
-      else if (!original.contains('<') && p.type->kind != shape::record) // an enum, or an alias
-        type = wrapped(wanted, "", type);
-    }
-    // A type can have only one id in a program, so a header must not register one that another header could have, too.
-    if (const auto open = type.find('<'); open != type.npos && !type.contains(space_ + "::"))
-      type = wrapped(as_identifier(type), "template <class... Ts>\n", type.substr(0, open) + "<Ts...>") +
-             type.substr(open);
-    if (type.contains(space_ + "::")) add_type_id(type);
-    return type;
+    if (original.contains('<')) return template_named(type, original);
+    const auto name = as_identifier(original);
+    HANSE_TRY(const auto own, type_of(type, name));
+    if (type.kind == shape::atom ? name == as_identifier(type.name + "_atom")
+                                 : name == as_identifier(own) && !own.contains('<'))
+      return own;
+
+    // An enum or an alias becomes a struct that travels as its only member.
+    if (const auto known = written_.find(name + '=' + own); known != written_.end()) return known->second;
+    if (names_.take(name) != name) return cannot_name(original);
+    const auto members = std::format("  {} value = {{}};\n", own) + own_inspect(name, "value", "f.apply(x.value)");
+    return add_struct(name + '=' + own, name, members);
   }
 
-  /// A handler whose last arguments have defaults gets a signature for each number of arguments.
-  expected<unit> add_signatures(const handler& h, std::vector<std::string>& signatures) {
-    auto originals = engine_.is_cpp ? split_type_names(h.full_name) : std::vector<std::string>{};
+  expected<std::string> template_named(const shape& type, const std::string& original) {
+    static const std::set<std::string> containers{"deque", "list",          "map",           "optional", "pair",
+                                                  "set",   "unordered_map", "unordered_set", "tuple",    "vector"};
+    const auto name = as_identifier(original);
+    const auto open = original.find('<') + 1;
+    const auto inner = split_type_names(original.substr(open, original.size() - open - 1));
+    if (name == "nullable") {
+      HANSE_TRY(const auto value, type_named(type, inner[0]));
+      return "hanse::nullable<" + value + '>';
+    }
+    if (name == "vector" && type.kind == shape::binary)
+      return standard(name, as_identifier(inner[0]) == "byte" ? "std::byte" : "std::uint8_t");
+    if (name == "array" && type.kind == shape::tuple && !type.parts.empty()) {
+      HANSE_TRY(const auto item, type_named(*type.parts[0].type, inner[0]));
+      return standard(name, std::format("{}, {}", item, type.parts.size()));
+    }
+    if (name == "variant" && type.kind == shape::wrapper) { // a description sorts the alternatives
+      auto alternatives = type.parts[0].type->parts;
+      std::ranges::stable_sort(alternatives, {}, [&](const part& p) {
+        return std::ranges::find(inner, as_identifier(p.name), as_identifier);
+      });
+      return variant_of(alternatives);
+    }
+    if (!containers.contains(name) || type.kind == shape::record || type.parts.size() != inner.size())
+      return cannot_name(original);
+    std::vector<std::string> types;
+    for (const auto& [p, wanted] : std::views::zip(type.parts, inner)) {
+      HANSE_TRY(types.emplace_back(), type_named(*p.type, wanted));
+    }
+    const bool has_keys = name.ends_with("set") || name.ends_with("map");
+    if (has_keys && types[0].starts_with("::")) return cannot_name(original); // our structs have no order and no hash
+    return standard(name, joined(types));
+  }
+
+  expected<unit> add_handler(const handler& h) {
+    open_.clear();
+    is_in_container_ = false;
+    auto originals = split_type_names(h.full_name);
     originals.resize(h.arguments.size());
     std::vector<std::string> arguments, results;
-    for (const auto& [argument, original] : std::views::zip(h.arguments, originals)) {
-      HANSE_TRY(arguments.emplace_back(), type_of_value(argument, h.name + "_argument", original));
+    for (const auto& [p, original] : std::views::zip(h.arguments, originals)) {
+      HANSE_TRY(arguments.emplace_back(),
+                engine_.is_cpp ? type_named(*p.type, original) : type_of(p, h.name + "_argument"));
     }
     for (const auto& result : h.results) {
-      HANSE_TRY(results.emplace_back(), type_of_value(result, h.name + "_result", ""));
+      HANSE_TRY(results.emplace_back(), type_of(result, h.name + "_result"));
     }
     if (arguments.empty()) return no_cpp_type("a handler of CAF needs an argument");
-    for (bool is_next = true; is_next; arguments.pop_back()) {
-      signatures.push_back(std::format("caf::result<{}>({})", results.empty() ? "void" : joined(results, ", "),
-                                       joined(arguments, ", ")));
-      is_next = arguments.size() > 1 && h.arguments[arguments.size() - 1].is_optional;
+    const auto note = [&](std::string_view why) {
+      code_.notes.push_back(
+          std::format("{} {}; for that, use the typed actor {}", literal_of(h.full_name), why, actor_));
+    };
+    const auto method =
+        name_scope{std::format("{} protocol {}", cpp_keywords, class_)}.take(spelt(as_identifier(h.name)));
+    if (!arguments[0].starts_with("hanse::atom<"))
+      note("is no method, because it begins with no atom");
+    else if (!travels_as(method, h.name))
+      note("is no method, because C++ cannot give a method its name");
+    else if (std::ranges::contains(methods_, method))
+      note("is no method, because another handler has the same name");
+    else if (methods_.size() == methods_max)
+      note("is no method, because HANSE_METHODS takes no more");
+    else
+      add_method(method, h, arguments, results);
+    add_signature(arguments, results);
+    if (h.arguments.back().is_optional) note("has arguments that a caller may leave out, but a method needs them all");
+    while (arguments.size() > 1 && h.arguments[arguments.size() - 1].is_optional) {
+      arguments.pop_back();
+      add_signature(arguments, results);
     }
     return ok();
+  }
+
+  void add_method(const std::string& name, const handler& h, std::vector<std::string> arguments,
+                  const std::vector<std::string>& results) {
+    name_scope parameters{cpp_keywords};
+    for (auto&& [declared, p] : std::views::zip(arguments, h.arguments))
+      if (!p.name.empty()) declared += ' ' + parameters.take(as_identifier(p.name));
+    arguments.erase(arguments.begin());
+    auto result = results.empty() ? "void" : joined(results);
+    if (results.size() > 1 || result.starts_with("std::tuple<")) result = standard("tuple", result);
+    declarations_ += std::format("  {} {}({});\n", result, name, joined(arguments));
+    methods_.push_back(name);
+  }
+
+  void add_signature(const std::vector<std::string>& arguments, const std::vector<std::string>& results) {
+    const auto in_message = [](std::vector<std::string> types) {
+      for (auto& type : types)
+        if (type.contains('<') && !type.starts_with("hanse::atom<")) type = "hanse::boxed<" + type + '>';
+      return types.empty() ? "void" : joined(types);
+    };
+    signatures_.push_back(std::format("caf::result<{}>({})", in_message(results), in_message(arguments)));
   }
 
   struct open_struct {
     const shape* type;
     std::string name;
+    bool has_incomplete_field = false; ///< the present field has a struct from further out
   };
 
   const interface& engine_;
-  const protocol_id& protocol_;
   name_scope names_{cpp_keywords};
-  const std::string space_, block_, actor_;
-  std::vector<open_struct> open_; ///< whose fields are being written, outermost first
-  std::size_t complete_from_ = 0; ///< those before this one have a container between them and the next type
-  std::map<std::string, std::string> written_; ///< the other structs, by their fingerprints
-  std::map<std::pair<std::string, std::string>, std::string> wrappers_;
-  std::set<std::string> atoms_, registered_, headers_{"cstdint", "string"};
-  std::string definitions_, type_ids_;
+  const std::string protocol_, space_, prefix_, class_, actor_;
+  std::vector<open_struct> open_;              ///< whose fields are being written, outermost first
+  bool is_in_container_ = false;               ///< the next type may be incomplete
+  std::map<std::string, std::string> written_; ///< the other structs
+  std::set<std::string> headers_{"cstdint", "string"};
+  std::vector<std::string> methods_, signatures_;
+  std::string body_, inspects_, declarations_;
+  generated_code code_;
 };
 
 } // namespace

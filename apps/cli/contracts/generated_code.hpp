@@ -14,6 +14,7 @@ namespace hanse::app::contract {
 struct generated_code {
   std::string text;
   std::vector<std::string> left_out; ///< for each handler that the language cannot express: its name, and why
+  std::vector<std::string> notes;    ///< for each handler that a C++ class cannot express: why, and what to use
 };
 
 generated_code cpp_header(const interface& engine, const protocol_id& protocol);

@@ -156,6 +156,7 @@ void engine_generate(command_context& c, const engine_generate_options& o) {
   const auto code = code_for(described->at("engines"), o);
   if (!code) return c.fail("generate " + o.out, code.error());
   for (const auto& why : code->left_out) c.err << "hanse: " << o.out << " lacks the handler " << printable(why) << '\n';
+  for (const auto& note : code->notes) c.err << "hanse: the handler " << printable(note) << '\n';
   if (code->text.empty())
     return c.fail("generate " + o.out, {errc::bad_type, "no handler is left; declare their types"});
   // The file may be a program that somebody has written, with a name like that of its interface.

@@ -9,6 +9,7 @@ import importlib.util
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -43,6 +44,18 @@ class Lot:
     spare: Part = dataclasses.field(default_factory=lambda: Part("box"))
 
 
+@dataclasses.dataclass(kw_only=True)
+class Twig:
+    trees: list["Tree"] = dataclasses.field(default_factory=list)
+    length: int  # required, after an optional field
+
+
+@dataclasses.dataclass
+class Tree:
+    twigs: list[Twig]
+    from_: str = ""
+
+
 @dataclasses.dataclass
 class Buy:
     price: int
@@ -68,11 +81,15 @@ class Lots:
     def numbers(self, caller) -> tuple[list[str], int]:
         return sorted(self.lots), len(self.lots)
 
+    def plant_(self, caller: hanse.Caller, tree: Tree) -> Tree:
+        assert tree == Tree([Twig(trees=[Tree([])], length=4)])
+        return Tree([], from_="a seed")
+
 
 class Contracts(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
-        self.a = await self.start(plugins=[PLUGIN], engines=[{"name": "mirror", "type": "mirror"}])
+        self.a = await self.start(plugins=[PLUGIN], engines=[{"name": name, "type": name} for name in ("mirror", "shelf", "eraser")])
         self.lots = await self.a.engine("lots/1.0", name="lots")(Lots)
 
     async def run_tool(self, *words, **options):
@@ -86,10 +103,10 @@ class Contracts(NodeTest):
         spec.loader.exec_module(module)
         return module
 
-    async def use_lots(self, api, remote):
+    async def use_lots(self, api, remote, *last):
         lots = api.LotsClient(remote)
         cake = api.Lot("cake", api.Part("cake", [api.Part("egg")]), {"net": 0.5}, b"\x00", default=4, spare=api.Part("tin"))
-        await lots.add("7", cake)
+        await lots.add("7", cake, *last)
         await lots.add("8", cake, True)
         self.assertEqual((await lots.find("7"), await lots.find("9"), await lots.numbers()), (cake, None, (["7", "8"], 2)))
         self.assertEqual((cake.note, cake.is_cold), (Lot.note, Lot.is_cold))
@@ -114,33 +131,46 @@ class Wrong:
     def add(self, caller: str, number: str, lot: lots_api.Lot, replaces: bool = False) -> None: ...
     async def find(self, caller: hanse.Caller, number: str) -> lots_api.Lot | None: ...
     def numbers(self, caller: str) -> int: return 0
+    def plant_(self, caller: str, tree: lots_api.Tree) -> lots_api.Tree: return tree
 engine: lots_api.LotsHandlers = Wrong()
 """)
         checked = await self.run_tool("mypy", "--strict", "--follow-imports=silent", "user.py", "lots_api.py", "mirror_api.py",
                                       env=os.environ | {"MYPYPATH": str(pathlib.Path(hanse.__file__).parents[1])})
-        self.assertEqual([line.split(" ")[0] for line in checked.stdout.splitlines() if ": error:" in line], ["user.py:3:", "user.py:8:"],
+        self.assertEqual([line.split(" ")[0] for line in checked.stdout.splitlines() if ": error:" in line], ["user.py:3:", "user.py:9:"],
                          checked.stdout)
         self.assertNotRegex(checked.stdout, "def (add|find)")
 
     async def test_cpp_headers_let_a_partner_implement_and_call_interfaces_of_either_language(self):
         saved = self.folder / "lots.json"
         saved.write_text(await self.shell("--json", "engine", "describe", "lots"))
-        await self.shell("engine", "generate", saved, "--out", self.folder / "lots_api.hpp")
-        await self.shell("engine", "generate", "mirror", "--out", self.folder / "mirror_api.hpp")
+        said = ""
+        for what, name in (saved, "lots"), ("mirror", "mirror"), ("shelf", "shelf"), ("eraser", "eraser"):
+            said += (await self.run_tool(*self.command("engine", "generate", what, "--out", f"{name}_api.hpp"), check=True)).stdout
+        self.assertEqual(re.findall(r'the handler "(.*?)".* typed actor (\w+)', said),
+                         [("add", "lots_actor"), ("mirroring::copy_atom,mirroring::plan", "mirror_actor"), ("mirroring::celsius", "mirror_actor"),
+                          ("mirroring::kelvin", "mirror_actor")], said)
+        self.assertNotIn("lacks", said)
+        self.assertIn("void add(std::string number, ::lots::Lot lot, bool replaces);", (self.folder / "lots_api.hpp").read_text())
+        self.assertNotIn("typed_actor", (self.folder / "shelf_api.hpp").read_text())
         shutil.copy(HERE / "partner.cpp.in", self.folder / "partner.cpp")
         built = await self.run_tool(COMPILER, "-std=c++23", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC",
                                     *(f"-isystem{folder}" for folder in INCLUDES), "partner.cpp", "-o", "partner.so")
         self.assertEqual(built.returncode, 0, built.stdout)
         b = await self.start("b", plugins=[str(self.folder / "partner.so")],
-                             engines=[{"name": "cpp_lots", "type": "lots"}, {"name": "buyer", "type": "buyer"}])
+                             engines=[{"name": "cpp_lots", "type": "lots"}, *({"name": name, "type": name} for name in ("buyer", "typed_buyer"))])
         await self.meet(self.a, b)
-        await self.use_lots(await self.module_of("lots", "lots_api"), self.a.remote("cpp_lots"))
+        await self.use_lots(await self.module_of("lots", "lots_api"), self.a.remote("cpp_lots"), False)
         api = await self.module_of("cpp_lots", "cpp_api")  # a partner of the partner
         lots, pie = api.LotsClient(self.a.remote("cpp_lots")), hanse.convert({"product": "pie", "recipe": {"name": "pie"}, "weights": {}, "seal": b""}, api.Lot)
         await lots.add("9", pie, True)
-        self.assertEqual(await lots.find("9"), pie)
-        mirror = next(e["identity"] for e in await self.a.engines() if e["name"] == "mirror")
-        self.assertEqual(await b.remote("buyer", timeout=60)(self.lots.identity, mirror), "pie, nothing, main, cold")
+        self.assertEqual(await lots.find("9"), dataclasses.replace(pie, photo=b""))  # a default that the description does not show
+        ids = {e["name"]: e["identity"] for e in await self.a.engines()}
+        buyer, typed_buyer = b.remote("buyer", timeout=60), b.remote("typed_buyer", timeout=60)
+        self.assertEqual(await buyer.ask_python(ids["lots"]), "pie, false, a seed")
+        self.assertEqual(await buyer.ask_class(ids["shelf"]), "(100, 1) (5, 7)")
+        self.assertEqual(await buyer.ask_typed_actors(ids["mirror"], ids["eraser"]), "main, b")
+        self.assertEqual(await typed_buyer(ids["lots"], ids["mirror"]), "1, main, cold")
+        self.assertEqual((await self.a.remote("lots").find("3"))["product"], "tart")
         self.assertEqual((await self.a.remote("lots").find("1"))["default"], -3)
 
     async def test_a_python_module_keeps_the_tags_of_a_union_and_none_within_a_tuple(self):
@@ -172,6 +202,17 @@ engine: lots_api.LotsHandlers = Wrong()
         self.assertRegex(said.stdout, 'lacks the handler "guess": C\\+\\+ needs a declared type')
         (self.folder / "lots.py").write_text("mine = 1\n")
         self.assertIn("already_exists", await self.shell("engine", "generate", "lots", "--out", self.folder / "lots.py", fails=True))
+
+    async def test_a_type_whose_name_the_header_cannot_reproduce_is_named(self) -> None:
+        said = await self.run_tool(*self.command("engine", "generate", PLUGIN, "--type", "clerk", "--out", "clerk.hpp"))
+        self.assertRegex(said.stdout, 'lacks the handler "mirroring::reseal_atom.*"hanse::sealed<std::string>"; at the engine')
+
+    async def test_plug_ins_whose_blocks_of_type_ids_overlap_are_refused(self) -> None:
+        await self.shell("id", "new", "--no-passphrase", "--out", self.folder / "twice.key")
+        config = {"name": "twice", "key_file": "twice.key", "plugins": [PLUGIN, str(shutil.copy(PLUGIN, self.folder / "copy.so"))]}
+        (self.folder / "twice.json").write_text(json.dumps(config))
+        said = await self.run_tool(*self.command("node", "run", "twice.json", at="twice"), timeout=60)
+        self.assertIn("is already that of", said.stdout)
 
     async def test_the_continuations_of_a_partners_engine_are_not_reported_as_gone(self):
         class Orders:

@@ -79,6 +79,8 @@ bool inspect(Inspector& f, plan& x) {
                             f.field("days", x.days), f.field("gaps", x.gaps), f.field("reading", x.reading));
 }
 
+using words = std::vector<std::string>;
+
 } // namespace mirroring
 
 CAF_BEGIN_TYPE_ID_BLOCK(mirror_types, caf::first_custom_type_id + 3000)
@@ -95,6 +97,7 @@ CAF_ADD_TYPE_ID(mirror_types, (hanse::certificate<hanse::answer_to<std::string>>
 CAF_ADD_ATOM(mirror_types, mirroring, copy_atom)
 CAF_ADD_TYPE_ID(mirror_types, (mirroring::job))
 CAF_ADD_TYPE_ID(mirror_types, (mirroring::plan))
+CAF_ADD_TYPE_ID(mirror_types, (mirroring::words))
 CAF_END_TYPE_ID_BLOCK(mirror_types)
 
 namespace mirroring {
@@ -103,6 +106,10 @@ using mirror_actor = caf::typed_actor<
     caf::result<sample>(reflect_atom, sample), caf::result<sample>(relay_atom, hanse::identity, sample),
     caf::result<hanse::identity>(who_atom, hanse::identity), caf::result<job>(copy_atom, job),
     caf::result<plan>(copy_atom, plan), caf::result<std::string>(celsius), caf::result<std::string>(kelvin)>;
+
+/// Has a keyword of C++ as a handler's name, and an alias as a type's name.
+using eraser_actor =
+    caf::typed_actor<caf::result<words>(caf::delete_atom, words), caf::result<caf::ok_atom>(reflect_atom, words)>;
 
 /// The same type as that of the program's own engine `echo`.
 using directory_actor = caf::typed_actor<caf::result<std::string>(std::string)>;
@@ -117,6 +124,7 @@ using clerk_actor = caf::typed_actor<caf::result<hanse::digest>(reflect_atom, ha
 
 HANSE_PROTOCOL(mirroring::mirror_actor, "mirror/1.0")
 HANSE_PROTOCOL(mirroring::directory_actor, "directory/1.0")
+HANSE_PROTOCOL(mirroring::eraser_actor, "eraser/1.0")
 HANSE_PROTOCOL(mirroring::clerk_actor, "clerk/1.0")
 
 namespace mirroring {
@@ -186,10 +194,46 @@ struct clerk_engine {
   hanse::engine_context context;
 };
 
+struct eraser_engine {
+  explicit eraser_engine(eraser_actor::pointer) {}
+
+  static eraser_actor::behavior_type make_behavior() {
+    return {[](caf::delete_atom, const words& xs) { return words{xs.back()}; },
+            [](reflect_atom, const words&) { return caf::ok_atom_v; }};
+  }
+};
+
 } // namespace mirroring
+
+enum class grade { plain, fine };
+HANSE_ENUM(grade, plain, fine)
+
+struct jar {
+  grade how = grade::plain;
+  std::int64_t grams = 100;
+  HANSE_FIELDS(how)
+  HANSE_OPTIONAL_FIELDS(grams)
+};
+
+/// A class whose arguments have names that their shapes do not tell.
+struct shelf {
+  static constexpr auto protocol = "shelf/1.0";
+
+  static std::tuple<std::int64_t, std::size_t> weigh(const std::variant<std::string, jar>& x,
+                                                     const std::map<std::string, std::vector<grade>>& grades) {
+    return {std::get<jar>(x).grams, grades.size()};
+  }
+  static std::tuple<std::tuple<int, int>> pair_up(const std::array<int, 2>& xs, std::optional<int> more,
+                                                  hanse::nullable<grade> how, const std::vector<std::uint8_t>& rest) {
+    return {{xs[1] + more.value_or(0), how ? *rest.begin() : 0}};
+  }
+  HANSE_METHODS(weigh, pair_up)
+};
 
 HANSE_PLUGIN(caf::id_block::mirror_types, [](hanse::engine_registry& registry) -> hanse::expected<hanse::unit> {
   HANSE_CHECK((registry.add<mirroring::directory_actor, mirroring::directory_engine>("directory")));
+  HANSE_CHECK(registry.add<shelf>("shelf"));
+  HANSE_CHECK((registry.add<mirroring::eraser_actor, mirroring::eraser_engine>("eraser")));
   HANSE_CHECK((registry.add<mirroring::clerk_actor, mirroring::clerk_engine>("clerk")));
   return registry.add<mirroring::mirror_actor, mirroring::mirror_engine>("mirror");
 })
