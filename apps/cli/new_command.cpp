@@ -1,7 +1,5 @@
 // hanse new: writes a project with an engine or a plug-in, and its test, from apps/templates.
 #include "hanse/cli/request_command.hpp"
-#include "hanse/crypto/bytes.hpp"
-#include "hanse/crypto/hash.hpp"
 #include "hanse/text/quoting.hpp"
 #include "hanse/text/templates.hpp"
 #include "hanse/text/text_file.hpp"
@@ -49,14 +47,6 @@ constexpr std::string_view builtin_type_names = " calculator caller counter echo
 
 bool is_listed_in(std::string_view names, const std::string& name) {
   return names.find(' ' + name + ' ') != names.npos;
-}
-
-/// Where the type ids of an engine called `name` begin, after CAF's. Derived from the name, so that two engines in one
-/// process rarely collide. Avoids 0, where programs begin, and 800, where Hanse's own ids are.
-unsigned type_id_offset(const std::string& name) {
-  auto drawn_from = blake2b_256(as_byte_view(name)).bytes;
-  auto drawn = std::to_integer<unsigned>(drawn_from[0]) << 8 | std::to_integer<unsigned>(drawn_from[1]);
-  return 2000 + drawn % 550 * 100; // below 57100: ids have 16 bits
 }
 
 std::string replaced(std::string_view text, const std::vector<std::pair<std::string_view, std::string>>& places) {
@@ -113,7 +103,6 @@ expected<unit> write_project(const project_options& o, const fs::path& directory
                                      {"@KIND@", o.kind},
                                      {"@WORD@", replaced(name, {{"_", "-"}})},
                                      {"@RUNNER@", o.kind == "transport" || o.kind == "carrier" ? "cluster" : "sim"},
-                                     {"@OFFSET@", std::to_string(type_id_offset(name))},
                                      {"@VERSION@", HANSE_VERSION}});
     HANSE_CHECK(write_new_file(path, text, 0644));
   }

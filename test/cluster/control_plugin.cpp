@@ -1,6 +1,5 @@
 // The control of docs/guide/plugins.md, and one that tells the tests what a control sees.
 // [control]
-#include <hanse/actors/base/errors.hpp>
 #include <hanse/actors/plugin.hpp>
 #include <hanse/actors/run_control.hpp>
 
@@ -21,23 +20,25 @@ struct tracker : hanse::run_control {
   hanse::run_view& run;
 };
 
-using peer_actor = caf::typed_actor<caf::result<std::string>(caf::get_atom)>;
-HANSE_PROTOCOL(peer_actor, "peer/1.0")
+class peer {
+public:
+  static constexpr auto protocol = "peer/1.0";
 
-struct peer_engine {
-  peer_engine(peer_actor::pointer self, const hanse::engine_context& context) {
+  explicit peer(const hanse::engine_context& context) {
     const auto control = hanse::control_of<tracker>();
     if (!control) {
-      self->quit(hanse::to_caf(control.error()));
+      context.quit(control.error());
       return;
     }
-    contact = (*control)->draw_contact();
-    context.event("joined", {{"contact", contact}});
+    contact_ = (*control)->draw_contact();
+    context.event("joined", {{"contact", contact_}});
   }
-  peer_actor::behavior_type make_behavior() {
-    return {[this](caf::get_atom) { return contact; }};
-  }
-  std::string contact;
+
+  std::string get() const { return contact_; }
+  HANSE_METHODS(get)
+
+private:
+  std::string contact_;
 };
 // [control]
 
@@ -65,13 +66,11 @@ struct witness : hanse::run_control {
 };
 
 struct witnessed_engine {
-  explicit witnessed_engine(peer_actor::pointer) { ++(*hanse::control_of<witness>())->engines; }
-  static peer_actor::behavior_type make_behavior() {
-    return {[](caf::get_atom) { return std::string{}; }};
-  }
+  witnessed_engine() { ++(*hanse::control_of<witness>())->engines; }
+  static std::string get() { return {}; }
 };
 
 HANSE_PLUGIN(hanse::no_type_ids, [](hanse::engine_registry& registry) -> hanse::expected<hanse::unit> {
-  HANSE_CHECK((registry.add<peer_actor, peer_engine>("peer")));
-  return registry.add<peer_actor, witnessed_engine>("witnessed");
+  HANSE_CHECK(registry.add<peer>("peer"));
+  return registry.add<peer, witnessed_engine>("witnessed");
 })

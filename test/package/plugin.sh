@@ -34,7 +34,7 @@ cannot_load "$work/nowhere.so" nowhere.so "No such file"
 cannot_load "$work/n/config.json" "this is no plug-in of Hanse"
 cp "$plugin" first.so && cp "$plugin" second.so
 config '"../first.so", "../second.so"'
-refused "is already that of" timeout 30 "$hanse" node run n/config.json
+refused "second.so" timeout 30 "$hanse" node run n/config.json
 
 config "\"$plugin\""
 started n

@@ -56,25 +56,16 @@ result join(hanse::node& node, const std::string& psk_file) {
 
 // [serve]
 result serve(hanse::node& node, const hanse::domain_handle& domain) {
-  HANSE_CHECK((node.spawn_engine<forecast_actor, forecaster>({.serves = {domain.id()}})));
+  HANSE_CHECK(node.spawn_engine<forecaster>({.serves = {domain.id()}}));
   return say("serving forecasts");
 }
 // [serve]
 
 // [ask]
 result ask(hanse::node& node, const hanse::domain_handle& domain, const std::string& city) {
-  const auto anyone = node.remote<forecast_actor>(domain.id(), {.ttl_ms = 10'000, .hedged = true});
-  caf::scoped_actor self{node.system()};
-#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
-  auto request = self->mail(city).request(anyone, 10s);
-#else // CAF 0.18
-  auto request = self->request(anyone, 10s, city);
-#endif
-  std::string answer;
-  std::move(request).receive(
-      [&](const std::string& who, std::int32_t degrees) { answer = who + " expects " + std::to_string(degrees); },
-      [&](const caf::error& why) { answer = to_string(why); });
-  return say(answer);
+  const auto anyone = node.remote<forecaster>(domain.id(), {.ttl_ms = 10'000, .hedged = true});
+  HANSE_TRY(const auto answer, anyone.tomorrow(city).within(10s).get());
+  return say(answer.source + " expects " + std::to_string(answer.degrees));
 }
 // [ask]
 
@@ -91,13 +82,13 @@ result subscribe(const hanse::domain_handle& domain) {
   const auto show = [](const std::string& file, const hanse::eris_capability& capability) {
     (void)say("new report " + file + ": " + to_urn(capability));
   };
-  HANSE_CHECK(domain.topic<report_actor>("reports").subscribe(show));
+  HANSE_CHECK(domain.topic<reports>("reports").subscribe(show));
   return say("subscribed");
 }
 
 result share(const hanse::domain_handle& domain, const std::string& file) {
   HANSE_TRY(const auto capability, domain.put_file(file));
-  HANSE_CHECK(domain.topic<report_actor>("reports").publish(file, capability));
+  HANSE_CHECK(domain.topic<reports>("reports").publish<&reports::report>(file, capability));
   return say("shared " + file);
 }
 // [topic]

@@ -8,12 +8,12 @@ void bern_answers_when_rome_is_cut_off(hanse::test::world& w) {
   for (const auto* name : {"oslo", "bern", "rome"}) w.start(name);
   const auto domain = w.domain("weather", {"oslo", "bern", "rome"});
   for (const auto* name : {"bern", "rome"})
-    w.expect(w[name].spawn_engine<forecast_actor, forecaster>({.serves = {domain}}).has_value(), "an engine starts");
+    w.expect(w[name].spawn_engine<forecaster>({.serves = {domain}}).has_value(), "an engine starts");
   w.expect(w["oslo"].set_trust(w["rome"].id(), 200).has_value(), "oslo trusts rome");
-  const auto anyone = w["oslo"].remote<forecast_actor>(domain, {.hedged = true});
+  const auto anyone = w["oslo"].remote<forecaster>(domain, {.hedged = true});
   const auto who_answers = [&] {
-    const auto answer = w.ask<std::tuple<std::string, std::int32_t>>(anyone, std::string{"Lisbon"});
-    return answer ? std::get<0>(*answer) : "nobody";
+    const auto answer = w.ask(anyone.tomorrow("Lisbon"));
+    return answer ? answer->source : "nobody";
   };
 
   w.run_for(5'000);

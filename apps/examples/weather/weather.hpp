@@ -4,22 +4,31 @@
 #include <hanse/hanse.hpp>
 
 // [service]
-/// Takes a city. Returns the organisation that answers, and tomorrow's temperature.
-using forecast_actor = caf::typed_actor<caf::result<std::string, std::int32_t>(std::string)>;
-HANSE_PROTOCOL(forecast_actor, "forecast/1.0")
+struct forecast {
+  std::string source; ///< the organisation that answers
+  std::int32_t degrees = 0;
+  HANSE_FIELDS(source, degrees)
+};
 
-struct forecaster {
-  forecaster(forecast_actor::pointer, const hanse::engine_context& context) : name(context.node_name()) {}
-  forecast_actor::behavior_type make_behavior() {
-    return {[this](const std::string& city) -> caf::result<std::string, std::int32_t> {
-      return {name, city == "Lisbon" ? 24 : 12};
-    }};
-  }
-  std::string name;
+class forecaster {
+public:
+  static constexpr auto protocol = "forecast/2.0";
+
+  explicit forecaster(const hanse::engine_context& context) : name_(context.node_name()) {}
+
+  forecast tomorrow(const std::string& city) const { return {name_, city == "Lisbon" ? 24 : 12}; }
+  HANSE_METHODS(tomorrow)
+
+private:
+  std::string name_;
 };
 // [service]
 
 // [event]
-/// An event has the name of a file, and the capability that fetches the file.
-using report_actor = caf::typed_actor<caf::result<void>(std::string, hanse::eris_capability)>;
+struct reports {
+  static constexpr auto protocol = "reports/1.0";
+
+  void report(std::string file, hanse::eris_capability capability);
+  HANSE_METHODS(report)
+};
 // [event]
