@@ -52,7 +52,7 @@ class Raft(Case):
 
     def test_a_search_shrinks_a_failure_and_its_file_repeats_it(self):
         check = {"name": "the leader stays", "event": "leader", "same": ["term"]}
-        failure = self.search(check, "--from-seed", "3", status=1)["failure"]  # the failure of an earlier seed needs four faults
+        failure = self.search(check, "--from-seed", "6", status=1)["failure"]  # the failures of some earlier seeds need three faults
         self.assertRegex(failure["problem"], r'the leader stays: .*reported term="\d+", and later .* reported term=')
         self.assertLessEqual(len(failure["schedule"]), 2)
         shrunk = json.loads(Path(failure["file"]).read_text())
