@@ -211,7 +211,7 @@ expected<hosted<Interface>> spawn_durable(const std::shared_ptr<node_core>& core
                                                                                                Args(args)...);
   };
   return as_typed<Interface>(
-      host_durable(core, how, restarts, std::move(options), interface_served<Interface, State>(), make));
+      core, host_durable(core, how, restarts, std::move(options), interface_served<Interface, State>(), make));
 }
 
 } // namespace internal

@@ -141,24 +141,18 @@ expected<unit> node_core::check_whole(const std::string& what) const {
 caf::strong_actor_ptr node_core::local(const identity& engine) const {
   std::lock_guard guard{mutex_};
   auto i = locals_.find(engine);
-  return i == locals_.end() ? nullptr : i->second.actor.lock();
+  return i == locals_.end() ? nullptr : i->second.lock();
 }
 
-void node_core::set_local(const identity& engine, const caf::strong_actor_ptr& handle, bool is_supervised) {
+void node_core::set_local(const identity& engine, const caf::strong_actor_ptr& handle) {
   std::lock_guard guard{mutex_};
-  locals_[engine] = {caf::actor_cast<caf::weak_actor_ptr>(handle), is_supervised};
-}
-
-bool node_core::is_supervised(const identity& engine) const {
-  std::lock_guard guard{mutex_};
-  const auto i = locals_.find(engine);
-  return i != locals_.end() && i->second.is_supervised;
+  locals_[engine] = caf::actor_cast<caf::weak_actor_ptr>(handle);
 }
 
 void node_core::forget_local(const identity& engine, const caf::strong_actor_ptr& handle) const {
   std::lock_guard guard{mutex_};
   const auto i = locals_.find(engine);
-  if (i == locals_.end() || i->second.actor.get() != handle.get()) return;
+  if (i == locals_.end() || i->second.get() != handle.get()) return;
   locals_.erase(i);
   passing_.erase(engine);
 }
@@ -184,7 +178,7 @@ std::vector<caf::strong_actor_ptr> node_core::locals() const {
   std::lock_guard guard{mutex_};
   std::vector<caf::strong_actor_ptr> all;
   for (const auto& [id, engine] : locals_)
-    if (auto alive = engine.actor.lock()) all.push_back(std::move(alive));
+    if (auto alive = engine.lock()) all.push_back(std::move(alive));
   return all;
 }
 
@@ -565,8 +559,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   e.access = access;
   e.supervisors = std::move(options.supervisors);
   if (durable) durable->describe(e);
-  const bool is_supervised = again != nullptr;
-  if (is_supervised)
+  if (again)
     e.restart = [core = std::weak_ptr{shared}, id, gateway = e.gateway, again = std::move(again),
                  durable]() -> receiver {
       const auto alive = core.lock();
@@ -574,7 +567,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
       const auto next = alive ? again() : nullptr;
       if (!next) return {};
       alive->services->log(log_level::warning, "engine_restarted", {{"engine", to_short_string(id)}});
-      alive->set_local(id, next, true);
+      alive->set_local(id, next);
       compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(), caf::make_message(next),
                       nullptr);
       if (durable) durable->start();
@@ -584,7 +577,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
     HANSE_CHECK(tell_router(core, add_engine_atom_v, std::move(e)));
   else
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));
-  core.set_local(id, engine, is_supervised);
+  core.set_local(id, engine);
   core.catalog->add_name(core, options.name, id);
   if (auto* turn = durable_engine::current(); turn && how == hosting::returns_at_once)
     adopt_child(*turn, shared, id, options.name, engine, durable);

@@ -219,9 +219,10 @@ expected<hosted<caf::strong_actor_ptr>> host_plain(const std::shared_ptr<node_co
                                                    const engine_interface& interface, plain_factory make);
 
 template <class Interface>
-expected<hosted<Interface>> as_typed(const expected<hosted<caf::strong_actor_ptr>>& made) {
+expected<hosted<Interface>> as_typed(const std::shared_ptr<node_core>& core,
+                                     const expected<hosted<caf::strong_actor_ptr>>& made) {
   if (!made) return made.error();
-  return hosted<Interface>{handle_cast<Interface>(made->handle), made->id};
+  return hosted<Interface>{handle_cast<Interface>(made->handle, core, {}, made->id), made->id};
 }
 
 /// Call it before you spawn an engine's actor, and keep the result until the engine is hosted. Events for the actor
@@ -401,7 +402,8 @@ public:
   /// Returns a handle to an engine on any node, which sees this engine as the caller.
   template <class Interface>
   handle_t<Interface> remote(const identity& destination, const remote_options& options = {}) const {
-    return internal::handle_cast<Interface>(handle_to(interface_of<Interface>(), destination, options));
+    return internal::handle_cast<Interface>(handle_to(interface_of<Interface>(), destination, options), core_, self_,
+                                            destination);
   }
 
   /// Returns a handle to the engine with this name on the same node. An engine of the node's configuration need not
@@ -578,11 +580,8 @@ public:
   template <class Interface, class State = Interface, class... Args>
     requires internal::can_spawn<Interface, State, const Args&...>
   expected<hosted<Interface>> supervise_engine(std::uint32_t restarts, engine_options options, const Args&... args) {
-    auto made = internal::supervise_engine<Interface, internal::state_t<Interface, State, const Args&...>>(
+    return internal::supervise_engine<Interface, internal::state_t<Interface, State, const Args&...>>(
         core_, restarts, std::move(options), args...);
-    if constexpr (internal::class_interface<Interface>) // a typed actor's handle stays that of the first actor
-      if (made) made->handle = remote<Interface>(made->id);
-    return made;
   }
   HANSE_REFUSE_MISTAKES_(supervise_engine, std::uint32_t, engine_options);
 
@@ -601,7 +600,8 @@ public:
   handle_t<Interface> remote(const identity& destination, const remote_options& options = {},
                              const identity& source = {}) const {
     return internal::handle_cast<Interface>(
-        internal::remote_handle(*core_, interface_of<Interface>(), source ? source : id(), destination, options));
+        internal::remote_handle(*core_, interface_of<Interface>(), source ? source : id(), destination, options), core_,
+        source, destination);
   }
 
   /// Returns an address by which others reach an engine of this node: "hengine1…", at most 200 characters. Errors:
@@ -727,7 +727,7 @@ expected<hosted<Interface>> internal::spawn_engine(const std::shared_ptr<node_co
       return spawn_state<Interface, State>(at, complete, std::forward<Args>(args)...);
     };
     return as_typed<Interface>(
-        host_plain(core, how, 0, std::move(options), interface_served<Interface, State>(), make_once));
+        core, host_plain(core, how, 0, std::move(options), interface_served<Interface, State>(), make_once));
   }
 }
 
@@ -741,8 +741,8 @@ expected<hosted<Interface>> internal::supervise_engine(const std::shared_ptr<nod
     const auto make = [args...](const std::shared_ptr<node_core>& at, const engine_options& complete) {
       return spawn_state<Interface, State>(at, complete, args...);
     };
-    return as_typed<Interface>(
-        host_plain(core, hosting::waits, restarts, std::move(options), interface_served<Interface, State>(), make));
+    return as_typed<Interface>(core, host_plain(core, hosting::waits, restarts, std::move(options),
+                                                interface_served<Interface, State>(), make));
   }
 }
 

@@ -11,8 +11,8 @@
 
 namespace hanse {
 
-/// The result of an operation that an actor has begun. A task awaits it with `co_await`, which returns an
-/// `expected<T>`. The operation goes on whether or not anybody waits for it.
+/// The result of an operation that an actor has begun. A task awaits it with `co_await`, which returns a
+/// `reply<T>`. The operation goes on whether or not anybody waits for it.
 template <class T>
 class pending {
 public:

@@ -103,8 +103,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
 
   /// The local engine's handle, null if it is not here.
   caf::strong_actor_ptr local(const identity& engine) const;
-  void set_local(const identity& engine, const caf::strong_actor_ptr& handle, bool is_supervised);
-  bool is_supervised(const identity& engine) const; ///< whether another actor takes over if its actor fails
+  void set_local(const identity& engine, const caf::strong_actor_ptr& handle);
   void forget_local(const identity& engine, const caf::strong_actor_ptr& handle) const; ///< only if it is this handle
   std::vector<caf::strong_actor_ptr> locals() const;
 
@@ -149,11 +148,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
 
 private:
   mutable std::mutex mutex_;
-  struct local_engine {
-    caf::weak_actor_ptr actor;
-    bool is_supervised = false;
-  };
-  mutable std::unordered_map<identity, local_engine> locals_;
+  mutable std::unordered_map<identity, caf::weak_actor_ptr> locals_;
   mutable std::set<identity> passing_;
   mutable std::map<identity, member_list> member_lists_; ///< by domain
   mutable std::atomic<std::uint64_t> member_changes_ = 0;

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/classes/deferred.hpp"
+#include "hanse/actors/engine/deadlines.hpp"
 
 #include <list>
 
@@ -10,7 +11,6 @@ namespace hanse {
 
 class durable_context;
 class engine_context;
-struct node_core;
 
 template <class Interface, class... Handlers>
 typename Interface::behavior_type object_behavior(Handlers... handlers); // objects.hpp defines it
@@ -236,7 +236,8 @@ private:
       return tasks_->serve(run_method<Pointer>(*object_, std::move(xs)...));
     } else if constexpr (is_deferred<returned_by<Pointer>>) {
       const auto later = internal::invoke<Pointer>(*object_, std::move(xs)...);
-      later.then([caller = tasks_->actor().make_response_promise()](const auto& x) mutable {
+      const auto limited = later.within(time_left()); // a caller that has given up must not stay in the backlog
+      limited.then([caller = tasks_->actor().make_response_promise()](const auto& x) mutable {
         caller.deliver(response_of(x));
       });
       return std::nullopt;

@@ -187,6 +187,8 @@ bool inspect(Inspector& f, T& x) {
   };
   const auto set_number = [&](std::underlying_type_t<T> number) {
     x = static_cast<T>(number);
+    if constexpr (std::is_same_v<Inspector, deserializer>)
+      if (asks_for_shape(f)) return true; // it offers any number
     return place_of(x) < all.values.size();
   };
   if (f.has_human_readable_format())

@@ -2,6 +2,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/caf_private/internal/untyped_requests.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
+#include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/engine/outcomes.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -32,37 +33,54 @@ untyped_call::response response_in(caf::message& content, const caf::strong_acto
   return {error_of_call(why), outcome_of_request(receiver, why)};
 }
 
-void deliver_request(untyped_call& call, caf::strong_actor_ptr sender, caf::message_id id, compat::host_type* host) {
-  const timeout_scope deadline{call.timeout};
-  compat::deliver(call.receiver, std::move(sender), id, std::move(call.content), host);
-}
-
 } // namespace
+
+/// A proxy that has ended still sends one-way messages.
+caf::strong_actor_ptr handle_target::actor(bool for_request) {
+  const std::lock_guard guard{mutex_};
+  const auto* proxy = remote_actor::of(actor_);
+  if (proxy ? !for_request || !proxy->is_gone() || proxy->where.ref : !compat::has_ended(actor_)) return actor_;
+  const auto options = proxy ? proxy->options : remote_options{};
+  if (const auto core = origin_.core.lock()) {
+    const auto& source = origin_.source ? origin_.source : core->services->self;
+    actor_ = remote_handle(*core, interface_, source, origin_.destination, options);
+  } else if (proxy && !origin_.destination) {
+    auto fresh =
+        proxy->context().handles.handle_of(proxy->where, &interface_, proxy->source, options, {}, proxy->named);
+    if (fresh) actor_ = *std::move(fresh);
+  }
+  return actor_;
+}
 
 void untyped_call::start(caf::scheduled_actor& self, std::move_only_function<void(response)> done) && {
   engine_scope::run_when_started([&self, call = std::move(*this), done = std::move(done)]() mutable {
-    const caf::strong_actor_ptr sender{self.ctrl()};
-    const auto id = expect_response(self, call.timeout, [to = call.receiver, done = std::move(done)](auto& x) mutable {
-      done(to ? response_in(x, to) : response{empty_handle(), request_outcome::unhandled});
+    const auto receiver = call.target ? call.target->actor() : nullptr;
+    const auto id = expect_response(self, call.timeout, [receiver, done = std::move(done)](auto& x) mutable {
+      done(receiver ? response_in(x, receiver) : response{empty_handle(), request_outcome::unhandled});
     });
-    if (call.receiver) return deliver_request(call, sender, id, self.context());
-    compat::deliver(sender, nullptr, id.response_id(), {}, self.context());
+    const timeout_scope deadline{call.timeout};
+    if (receiver)
+      compat::deliver(receiver, self.ctrl(), id, std::move(call.content), self.context());
+    else
+      compat::deliver(caf::strong_actor_ptr{self.ctrl()}, nullptr, id.response_id(), {}, self.context());
   });
 }
 
 untyped_call::response untyped_call::wait() && {
   const auto refuse = [](error why) { return response{std::move(why), request_outcome::unhandled}; };
-  if (!receiver) return refuse(empty_handle());
+  if (!target) return refuse(empty_handle());
   if (engine_scope::current() || is_actor_thread())
     return refuse({errc::permission_denied, "get() would block an actor; use co_await in an engine, and then(self, …) "
                                             "in another actor"});
+  const auto receiver = target->actor();
   auto& system = *receiver->home_system;
   if (caf::get_or(system.config(), "caf.scheduler.policy", "") == "testing") // see stepped_system
     return refuse({errc::permission_denied, "get() would stop the simulation's time; use world::ask(call)"});
   const auto promise = std::make_shared<std::promise<caf::message>>();
   auto answer = promise->get_future();
   const auto sender = make_sink(system, [promise](caf::message& x) { promise->set_value(std::move(x)); });
-  deliver_request(*this, sender, caf::make_message_id(1), nullptr);
+  const timeout_scope deadline{timeout};
+  compat::deliver(receiver, sender, caf::make_message_id(1), std::move(content), nullptr);
   const bool is_late = timeout != caf::infinite && answer.wait_for(timeout) == std::future_status::timeout;
   auto result = is_late ? caf::make_message(caf::make_error(caf::sec::request_timeout)) : answer.get();
   return response_in(result, receiver);
@@ -71,14 +89,15 @@ untyped_call::response untyped_call::wait() && {
 // CAF would send the handler's result back as a message, and an error would end the sender. A proxy signs for its
 // engine, so only an actor of this process needs the sender, to learn its caller.
 void untyped_call::send() && {
-  if (!receiver) throw std::logic_error{to_string(empty_handle())};
+  if (!target) throw std::logic_error{to_string(empty_handle())};
   auto* const self = engine_scope::current() ? &engine_scope::current()->actor : nullptr;
   engine_scope::run_when_started([self, call = std::move(*this)]() mutable {
+    const auto receiver = call.target->actor(false);
     auto* const host = self ? self->context() : nullptr;
-    if (self && !remote_actor::of(call.receiver))
-      compat::deliver(call.receiver, self->ctrl(), id_without_response(), std::move(call.content), host);
+    if (self && !remote_actor::of(receiver))
+      compat::deliver(receiver, self->ctrl(), id_without_response(), std::move(call.content), host);
     else
-      compat::deliver(call.receiver, nullptr, caf::make_message_id(), std::move(call.content), host);
+      compat::deliver(receiver, nullptr, caf::make_message_id(), std::move(call.content), host);
   });
 }
 

@@ -5,7 +5,12 @@
 #include "hanse/actors/classes/task.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
+#include <mutex>
+
 namespace hanse {
+
+struct node_core;
+
 namespace internal {
 [[noreturn]] void throw_failed_call(const error& why);
 } // namespace internal
@@ -43,6 +48,29 @@ namespace internal {
 /// Returns the actor of the engine whose code this thread runs. Throws std::logic_error, with `what`, if there is none.
 caf::scheduled_actor& running_engine(std::string_view what);
 
+/// The engine that the copies of a handle stand for. A CAF handle ends for good with its actor, or when its node cannot
+/// be reached. This takes a new one then, because the engine may be back. Thread-safe.
+class handle_target : public std::enable_shared_from_this<handle_target> {
+public:
+  /// How the program has asked for the handle. A handle from a message has no such origin.
+  struct origin {
+    std::weak_ptr<const node_core> core;
+    identity source; ///< none: the node
+    identity destination;
+  };
+
+  handle_target(caf::strong_actor_ptr actor, const engine_interface& interface, origin asked)
+      : interface_(interface), origin_(std::move(asked)), actor_(std::move(actor)) {}
+
+  caf::strong_actor_ptr actor(bool for_request = true);
+
+private:
+  const engine_interface interface_;
+  const origin origin_;
+  std::mutex mutex_;
+  caf::strong_actor_ptr actor_;
+};
+
 /// The part of a call that does not depend on its types.
 struct untyped_call {
   using response = reply<caf::message>;
@@ -51,7 +79,7 @@ struct untyped_call {
   response wait() &&;
   void send() &&;
 
-  caf::strong_actor_ptr receiver;
+  std::shared_ptr<handle_target> target; ///< null for an empty handle
   caf::message content;
   caf::timespan timeout = caf::infinite;
 };
@@ -96,17 +124,17 @@ public:
     std::move(untyped_).start(*self, [done = std::move(done)](auto x) mutable { done(typed(std::move(x))); });
   }
 
-  friend auto operator co_await(call&& x) {
+  friend auto operator co_await(call x) {
     struct awaiter : std::suspend_always {
       void await_suspend(std::coroutine_handle<> frame) {
         std::move(unsent).then(&internal::running_engine("co_await"), internal::resume_with(frame, result));
       }
       reply<T> await_resume() { return *std::move(result); }
 
-      call& unsent;
+      call unsent;
       std::optional<reply<T>> result = {};
     };
-    return awaiter{{}, x};
+    return awaiter{{}, std::move(x)};
   }
 
 private:
@@ -125,21 +153,22 @@ template <literal Name, class Result, class... Arguments>
 struct stub<method<Name, Result, Arguments...>> {
   call<Result> operator()(Arguments... xs) const {
     return call<Result>{
-        {caf::strong_actor_ptr{receiver}, method<Name, Result, Arguments...>::message(std::move(xs)...)}};
+        {target ? target->shared_from_this() : nullptr, method<Name, Result, Arguments...>::message(std::move(xs)...)}};
   }
 
-  caf::actor_control_block* receiver = nullptr; ///< the `remote` around it holds the reference
+  handle_target* target = nullptr; ///< the `remote` around it holds the reference
 };
 
 template <class Stubs, class... Members>
-Stubs stubs_for(caf::actor_control_block* receiver, method_list<Members...>) {
-  return {Members{receiver}...};
+Stubs stubs_for(handle_target* target, method_list<Members...>) {
+  return {Members{target}...};
 }
 
 } // namespace internal
 
-/// A handle to an engine, on any node. It has the methods of `Interface`, and each of them returns a `call`. A handle
-/// can be an argument or a result. Cheap to copy. The calls of an empty handle fail with `bad_value`.
+/// A handle to an engine, on any node. It has the methods of `Interface`, and each of them returns a `call`. It stands
+/// for the engine's identity, so it works again after a restart or an outage. A handle can be an argument or a result.
+/// Cheap to copy. The calls of an empty handle fail with `bad_value`.
 template <class Interface>
 class remote : public internal::methods_of<Interface>::stubs {
 public:
@@ -149,15 +178,19 @@ public:
 
   /// Takes the CAF handle of an actor that has at least these methods.
   template <std::convertible_to<actor_t<Interface>> Handle>
-  remote(const Handle& actor) : remote(caf::actor_cast<caf::strong_actor_ptr>(actor), 0) {} // NOLINT: implicit
+  remote(const Handle& actor) : remote(caf::actor_cast<caf::strong_actor_ptr>(actor), {}) {} // NOLINT: implicit
 
   /// Takes the handle of an interface that has at least these methods.
   template <class Other>
     requires std::convertible_to<actor_t<Other>, actor_t<Interface>>
-  remote(const remote<Other>& other) : remote(to_actor(other)) {} // NOLINT: implicit
+  remote(const remote<Other>& other) : remote(other.hanse_target_) {} // NOLINT: implicit
 
-  explicit operator bool() const noexcept { return hanse_actor_ != nullptr; }
-  friend bool operator==(const remote& a, const remote& b) noexcept { return a.hanse_actor_ == b.hanse_actor_; }
+  remote(const caf::strong_actor_ptr& actor, internal::handle_target::origin asked)
+      : remote(actor ? std::make_shared<internal::handle_target>(actor, interface_of<Interface>(), std::move(asked))
+                     : nullptr) {}
+
+  explicit operator bool() const noexcept { return hanse_target_ != nullptr; }
+  friend bool operator==(const remote& a, const remote& b) { return to_actor(a) == to_actor(b); }
 
   template <class Other>
   friend actor_t<Other> to_actor(const remote<Other>& handle);
@@ -165,25 +198,28 @@ public:
   template <class Inspector>
   friend bool inspect(Inspector& f, remote& x) {
     const auto interface = interface_of<Interface>();
-    auto actor = x.hanse_actor_;
+    auto actor = caf::actor_cast<caf::strong_actor_ptr>(to_actor(x));
     if (!internal::inspect_handle(f, actor, &interface)) return false;
-    if constexpr (Inspector::is_loading) x = remote{std::move(actor), 0};
+    if constexpr (Inspector::is_loading) x = remote{actor, {}};
     return true;
   }
 
 private:
-  remote(caf::strong_actor_ptr actor, int)
-      : internal::methods_of<Interface>::stubs(internal::stubs_for<typename internal::methods_of<Interface>::stubs>(
-            actor.get(), typename internal::methods_of<Interface>::list{})),
-        hanse_actor_(std::move(actor)) {}
+  template <class Other>
+  friend class remote;
 
-  caf::strong_actor_ptr hanse_actor_; ///< named so that it hides no method
+  explicit remote(std::shared_ptr<internal::handle_target> target)
+      : internal::methods_of<Interface>::stubs(internal::stubs_for<typename internal::methods_of<Interface>::stubs>(
+            target.get(), typename internal::methods_of<Interface>::list{})),
+        hanse_target_(std::move(target)) {}
+
+  std::shared_ptr<internal::handle_target> hanse_target_; ///< named so that it hides no method
 };
 
-/// Returns the typed CAF handle behind a handle, for monitors, links and CAF's own ways to send.
+/// Returns the typed CAF handle that is behind a handle now, for monitors, links and CAF's own ways to send.
 template <class Interface>
 actor_t<Interface> to_actor(const remote<Interface>& handle) {
-  return caf::actor_cast<actor_t<Interface>>(handle.hanse_actor_);
+  return caf::actor_cast<actor_t<Interface>>(handle ? handle.hanse_target_->actor() : nullptr);
 }
 
 /// The handle to an engine: a `remote` for a class, and the CAF handle itself for a caf::typed_actor.
@@ -193,8 +229,12 @@ using handle_t = std::conditional_t<internal::class_interface<Interface>, remote
 namespace internal {
 
 template <class Interface>
-handle_t<Interface> handle_cast(const caf::strong_actor_ptr& actor) {
-  return caf::actor_cast<actor_t<Interface>>(actor);
+handle_t<Interface> handle_cast(const caf::strong_actor_ptr& actor, const std::shared_ptr<node_core>& core,
+                                const identity& source, const identity& destination) {
+  if constexpr (class_interface<Interface>)
+    return {actor, {core, source, destination}};
+  else
+    return caf::actor_cast<Interface>(actor);
 }
 
 template <class Handle>

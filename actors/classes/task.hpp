@@ -6,6 +6,7 @@
 #include "hanse/actors/pending.hpp"
 
 #include <coroutine>
+#include <stdexcept>
 
 namespace hanse {
 namespace internal {
@@ -67,6 +68,7 @@ public:
   static value_t<T> take(task<T>& child) {
     auto& ended = child.frame_.promise();
     if (ended.thrown) std::rethrow_exception(ended.thrown);
+    if (!ended.value) throw std::logic_error{"a task with a result has ended without co_return"};
     return *std::move(ended.value);
   }
 
@@ -149,7 +151,7 @@ private:
   caf::timespan delay_;
 };
 
-/// Waits for an operation of a domain, a topic or content, and returns its `expected`.
+/// Waits for an operation of a domain, a topic or content, and returns its result or its error as a `reply`.
 template <class T>
 auto operator co_await(pending<T> operation) {
   struct awaiter {
@@ -160,7 +162,7 @@ auto operator co_await(pending<T> operation) {
       later->on_error = resume;
       later->is_awaited = true;
     }
-    expected<T> await_resume() { return *std::move(result); }
+    reply<T> await_resume() { return *result ? reply<T>{**std::move(result)} : reply<T>{result->error()}; }
 
     std::shared_ptr<typename pending<T>::state> later;
     std::optional<expected<T>> result = {};

@@ -115,8 +115,7 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
   if (const auto core = core_.lock()) {
     caf::strong_actor_ptr own;
     if (address.ref && address.at == services_->self) own = actor_of(address.ref);
-    // The actor of a supervised engine ends at a restart, and its handles must go on working.
-    if (is_plain && !address.ref && !core->is_supervised(address.at)) own = core->local(address.at);
+    if (is_plain && !address.ref) own = core->local(address.at);
     // What a durable engine sends or answers must wait for its commit, so it never takes the direct way.
     if (own && !core->durable->find(source) && !core->durable->find(address.at)) {
       if (!use.second && !(interface && has_other_ids(own, interface->handlers))) {

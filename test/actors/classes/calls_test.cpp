@@ -134,6 +134,35 @@ TEST_CASE_FIXTURE(three_nodes, "a class can keep and take handles to its own kin
   CHECK(ask(first.pass(5)) == 5);
 }
 
+TEST_CASE("a handle that was kept works again after an outage or a restart of its engine, also one from a message") {
+  hanse::test::world w{hanse::test::seed()};
+  const auto id = w.key("ring").identity();
+  const auto spawn = [&w](hanse::node& n) { REQUIRE(n.spawn_engine<ring>({.key = w.key("ring")})); };
+  const auto [keeper, keeper_id] = *w.start("a").spawn_engine<ring>({});
+  const auto far = w["a"].remote<ring>(id);
+  CHECK_FALSE(w.ask(far.pass(0)));
+  w.start("b", spawn);
+  w.run_for(5'000);
+  REQUIRE(w.ask(w["b"].remote<ring>(keeper_id).link(w["b"].remote<ring>(id))));
+  for (int outage = 0; outage < 2; ++outage) {
+    CHECK(w.ask(far.pass(0)));
+    CHECK(w.ask(keeper.pass(1)));
+    w.crash("b");
+    w.run_for(60'000);
+    CHECK_FALSE(w.ask(far.pass(0)));
+    w.restart("b");
+    w.run_for(30'000);
+  }
+
+  const auto near = w["b"].remote<ring>(id);
+  caf::anon_send_exit(to_actor(near), caf::exit_reason::user_shutdown);
+  w.run_for(5'000);
+  CHECK_FALSE(w.ask(near.pass(0)));
+  spawn(w["b"]);
+  w.run_for(5'000);
+  for (const auto& handle : {near, far}) CHECK(w.ask(handle.pass(0)));
+}
+
 TEST_CASE_FIXTURE(three_nodes, "a rule for a handler names its method") {
   const auto made = w["b"].spawn_engine<counter>({.handler_callers = {{"add", hanse::caller_set{}}}});
   REQUIRE(made);

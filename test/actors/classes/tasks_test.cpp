@@ -1,7 +1,7 @@
 // Handlers that wait, and the tasks of an engine.
 #include "actors/classes/shop.hpp"
 
-#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 
 namespace shop::tasks {
 
@@ -61,6 +61,10 @@ public:
   }
 
   hanse::task<hanse::expected<int>> take() { co_return co_await item_; }
+  hanse::task<hanse::expected<int>> take_within(int ms) {
+    co_return co_await item_.within(std::chrono::milliseconds{ms});
+  }
+  void drop() { item_ = {}; }
   hanse::deferred<int> peek() const { return item_; }
   void put(int x) {
     item_.set(x);
@@ -86,8 +90,8 @@ public:
   }
   int hoarded() const { return hoarded_; }
 
-  HANSE_METHODS(step, steps, origin, together, count_to, catch_nested, throw_later, take, peek, put, forward,
-                await_late, hoard, hoarded)
+  HANSE_METHODS(step, steps, origin, together, count_to, catch_nested, throw_later, take, take_within, drop, peek, put,
+                forward, await_late, hoard, hoarded)
 
 private:
   static hanse::task<hanse::identity> nested_caller() { co_return hanse::caller().id; }
@@ -223,6 +227,31 @@ TEST_CASE_FIXTURE(three_nodes, "a deferred result answers callers and wakes task
   const auto late = w.ask(handle.forward(60'000));
   CHECK(late.outcome() == hanse::request_outcome::in_doubt);
   CHECK(late.error().detail.contains("timed_out"));
+}
+
+TEST_CASE_FIXTURE(three_nodes, "a wait for a deferred result ends with its timeout, or when the engine drops it") {
+  const auto handle = far<waiter>(bank_id);
+  CHECK(w.ask(handle.take_within(1'000)).code() == hanse::errc::timed_out);
+  const auto taken = w.call(handle.take()), peeked = w.call(handle.peek());
+  w.run_for(2'000);
+  ask(handle.drop());
+  w.run_for(2'000);
+  for (const auto& answer : {taken, peeked}) CHECK(answer->value().outcome() == hanse::request_outcome::in_doubt);
+}
+
+TEST_CASE_FIXTURE(three_nodes, "a caller that has given up on a deferred result leaves the engine's backlog") {
+  const auto id = spawn<waiter>("b", bank_id);
+  const auto open_requests = [&] {
+    const auto entries = w["b"].local_engines();
+    for (const auto& entry : *entries)
+      if (entry.id == id) return hanse::open_requests(entry.gateway.as<caf::strong_actor_ptr>());
+    return SIZE_MAX;
+  };
+  for (int i = 0; i < 5; ++i) w.call(w["a"].remote<waiter>(id).peek().within(5s));
+  w.run_for(3'000);
+  CHECK(open_requests() == 5);
+  w.run_for(3'000);
+  CHECK(open_requests() == 0);
 }
 
 TEST_CASE_FIXTURE(three_nodes, "a task awaits the operations of a domain, also long after they have finished") {

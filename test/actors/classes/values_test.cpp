@@ -33,6 +33,15 @@ struct crate {
   HANSE_FIELDS(content)
 };
 
+enum class status { fine = 200, missing = 404 };
+HANSE_ENUM(status, fine, missing)
+
+struct page {
+  status code;
+  std::string text;
+  HANSE_FIELDS(code, text)
+};
+
 struct term;
 struct sum {
   std::vector<term> terms;
@@ -45,7 +54,7 @@ struct term {
 
 struct eraser {
   static constexpr auto protocol = "eraser/1.0";
-  void delete_(term);
+  page delete_(term);
   HANSE_METHODS(delete_)
 };
 
@@ -128,6 +137,7 @@ TEST_CASE_FIXTURE(three_nodes, "structs may contain each other, and a name drops
   CHECK(std::get<std::int64_t>(std::get<sum>(read->default_).terms.at(0).default_) == 7);
   const auto text = hanse::internal::describe_handlers(hanse::handlers_of<eraser>(), &w.actors());
   CHECK(text.contains(R"((\"delete\", shop::values::term{default: )"));
+  CHECK(text.contains("page{code: int32, text: text}"));
 }
 
 TEST_CASE_FIXTURE(three_nodes, "a registry passes a class its parameters, and refuses a misspelt one") {
