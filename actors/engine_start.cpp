@@ -13,16 +13,6 @@
 namespace hanse::internal {
 namespace {
 
-error error_of_exception(std::string_view thrower) {
-  try {
-    throw;
-  } catch (const store_error& e) {
-    return e.why;
-  } catch (...) {
-    return {errc::engine_error, std::format("{} threw: {}", thrower, current_exception_text())};
-  }
-}
-
 /// Calls `spawn`, which runs the engine's constructor, and lets the node own the actor.
 template <class Spawn>
 expected<caf::strong_actor_ptr> construct_engine(const node_core& core, const engine_options& options, Spawn spawn) {

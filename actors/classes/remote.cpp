@@ -1,6 +1,8 @@
 // See remote.hpp.
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/caf_private/internal/untyped_requests.hpp"
+#include "hanse/actors/durable.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
@@ -108,10 +110,10 @@ void throw_failed_call(const error& why) {
 error error_of_exception(std::string_view thrower) {
   try {
     throw;
-  } catch (const std::exception& e) {
-    return {errc::engine_error, std::format("{} threw: {}", thrower, e.what())};
+  } catch (const store_error& e) {
+    return e.why;
   } catch (...) {
-    return {errc::engine_error, std::format("{} threw", thrower)};
+    return {errc::engine_error, std::format("{} threw: {}", thrower, current_exception_text())};
   }
 }
 
