@@ -46,7 +46,7 @@ caf::strong_actor_ptr handle_target::actor(bool for_request) {
   if (const auto core = origin_.core.lock()) {
     const auto& source = origin_.source ? origin_.source : core->services->self;
     actor_ = remote_handle(*core, interface_, source, origin_.destination, options);
-  } else if (proxy && !origin_.destination) {
+  } else if (proxy && !origin_.destination && !interface_.protocol.empty()) {
     auto fresh =
         proxy->context().handles.handle_of(proxy->where, &interface_, proxy->source, options, {}, proxy->named);
     if (fresh) actor_ = *std::move(fresh);

@@ -159,6 +159,13 @@ struct stub<method<Name, Result, Arguments...>> {
   handle_target* target = nullptr; ///< the `remote` around it holds the reference
 };
 
+/// The interface of a topic needs no protocol, and is then empty.
+template <class Interface>
+engine_interface interface_if_named() {
+  if constexpr (requires { Interface::protocol; }) return interface_of<Interface>();
+  return {};
+}
+
 template <class Stubs, class... Members>
 Stubs stubs_for(handle_target* target, method_list<Members...>) {
   return {Members{target}...};
@@ -186,7 +193,8 @@ public:
   remote(const remote<Other>& other) : remote(other.hanse_target_) {} // NOLINT: implicit
 
   remote(const caf::strong_actor_ptr& actor, internal::handle_target::origin asked)
-      : remote(actor ? std::make_shared<internal::handle_target>(actor, interface_of<Interface>(), std::move(asked))
+      : remote(actor ? std::make_shared<internal::handle_target>(actor, internal::interface_if_named<Interface>(),
+                                                                 std::move(asked))
                      : nullptr) {}
 
   explicit operator bool() const noexcept { return hanse_target_ != nullptr; }
