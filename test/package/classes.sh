@@ -11,7 +11,7 @@ cmake --build "$build"
 
 # shellcheck source=test/cluster/nodes.bash
 . "$(dirname "$0")/../cluster/nodes.bash" "$prefix/bin/hanse"
-engines='{"name": "numbers", "type": "numbers"}, {"name": "words", "type": "words"}, {"name": "counter", "type": "counter"}'
+engines='{"name": "numbers", "type": "numbers"}, {"name": "words", "type": "words"}, {"name": "tally", "type": "tally"}'
 new_nodes ", \"plugins\": [\"$build/numbers.so\", \"$build/words.so\"], \"engines\": [$engines]" n
 call() { on n send "$1" --protocol "$1/1.0" --body "$2" --expect-reply | tr -d ' \n'; }
 says '[[[1,2,3,4],[1,2,3,4]]]' call numbers '["twice", [1, 2, 3, 4]]'

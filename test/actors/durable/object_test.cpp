@@ -623,8 +623,7 @@ TEST_CASE("a continuation whose outcomes fill several rows can be sent again") {
 TEST_CASE("a continuation that does not exist fails the turn that names it") {
   talkers t;
   t.more = [&](talk_object& o, const std::string&) { t.ask(o, "b", "+x").then(deposit_atom_v); };
-  CHECK(
-      mentions(t.say("a", "x"), "no handler of object_behavior takes (object<…>&, accounts::deposit_atom, expected<"));
+  CHECK(mentions(t.say("a", "x"), "no handler of the engine takes (object<…>&, accounts::deposit_atom, expected<"));
   CHECK(t.say("b", "").empty());
 }
 

@@ -13,8 +13,8 @@ struct lot {
 };
 #endif
 
-struct counter {
-  static constexpr auto protocol = "counter/1.0";
+struct tally {
+  static constexpr auto protocol = "tally/1.0";
   std::int64_t count(const std::vector<std::string>& words) { return std::ssize(words); }
   HANSE_METHODS(count)
 };
@@ -26,7 +26,7 @@ struct stock {
   static constexpr auto protocol = "numbers/1.0";
 #endif
   std::vector<lot> twice(const lot& x) const { return {x, x}; }
-  hanse::deferred<std::int64_t> count_two() const { return context.local<counter>("counter")->count({"a", "b"}); }
+  hanse::deferred<std::int64_t> count_two() const { return context.local<tally>("tally")->count({"a", "b"}); }
   HANSE_METHODS(twice, count_two)
 
   hanse::engine_context context;
@@ -35,5 +35,5 @@ struct stock {
 #ifdef WORDS
 HANSE_ENGINES(stock)
 #else
-HANSE_ENGINES(stock, counter)
+HANSE_ENGINES(stock, tally)
 #endif
