@@ -1,6 +1,7 @@
 // Says where a simulation was when its process died. A forked run tells this to its parent, which reports the death.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 

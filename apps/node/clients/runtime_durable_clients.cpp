@@ -18,6 +18,7 @@
 #include "hanse/protocols/routing/load_shedder.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
+#include "hanse/protocols/turn/internal/turn_outbox.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
