@@ -23,8 +23,9 @@ expected<T> use_result(T value, std::optional<T> maybe, expected<T> result) {
   use_value(maybe);
   use_value(result);
   maybe = value;
+  if (!result) return result.error();
   maybe = *std::move(result);
-  return maybe ? expected<T>{*maybe} : result.error();
+  return expected<T>{*maybe};
 }
 
 template <class T>

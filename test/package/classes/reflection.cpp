@@ -1,4 +1,5 @@
 // Classes that list nothing. Only GCC can compile this program. It exits with 1 at the first check that fails.
+#ifdef HANSE_REFLECTION // the linter is built on Clang
 #include <hanse/test/world.hpp>
 
 #include <print>
@@ -110,3 +111,4 @@ int main() {
   if (hanse::test::search(shop::classes_need_no_lists, {.seeds = 1}) != 0) return 1;
   std::println("classes need no lists");
 }
+#endif
