@@ -31,6 +31,9 @@ public:
 
   /// Runs a handler for the actor's current message. Returns the response if the handler has not waited.
   std::optional<caf::message> serve(task<caf::message> handler);
+
+  /// Returns the function that answers the actor's current message.
+  std::move_only_function<void(caf::message)> answer_later();
   void start(task<caf::message> work);
   void end_all() noexcept;
 
@@ -237,9 +240,7 @@ private:
     } else if constexpr (is_deferred<returned_by<Pointer>>) {
       const auto later = internal::invoke<Pointer>(*object_, std::move(xs)...);
       const auto limited = later.within(time_left()); // a caller that has given up must not stay in the backlog
-      limited.then([caller = tasks_->actor().make_response_promise()](const auto& x) mutable {
-        caller.deliver(response_of(x));
-      });
+      limited.then([answer = tasks_->answer_later()](const auto& x) mutable { answer(response_of(x)); });
       return std::nullopt;
     } else {
       return response_from([&] { return internal::invoke<Pointer>(*object_, std::move(xs)...); });

@@ -9,6 +9,15 @@
 #include <format>
 
 namespace hanse::internal {
+namespace {
+
+/// Returns null while CAF destroys an actor that has lost its last handle. The destructors of its object and of its
+/// tasks can end waits then, and a new handle would destroy the actor a second time.
+caf::strong_actor_ptr handle_if_alive(const caf::actor_addr& actor) {
+  return caf::actor_cast<caf::strong_actor_ptr>(actor);
+}
+
+} // namespace
 
 /// A handler that is a coroutine, or a task that the engine has started, with all the tasks that it awaits.
 class task_run : public std::enable_shared_from_this<task_run> {
@@ -50,8 +59,9 @@ public:
 
   void resume_after(caf::timespan delay, const resumer& next) {
     auto& actor = owner_.actor();
-    if (delay <= caf::timespan::zero()) return run_in(caf::strong_actor_ptr{actor.ctrl()}, [next] { next.resume(); });
-    if (delay == caf::infinite) return;
+    const auto alive = handle_if_alive(actor.address());
+    if (!alive || delay == caf::infinite) return;
+    if (delay <= caf::timespan::zero()) return run_in(alive, [next] { next.resume(); });
     const auto timer = timers_.emplace(timers_.end());
     *timer = actor.run_delayed(delay, [this, timer, next] {
       if (!next.is_waiting()) return;
@@ -153,6 +163,12 @@ std::optional<caf::message> task_set::serve(task<caf::message> handler) {
   auto result = run->begin();
   if (!result) run->answer = actor_->make_response_promise();
   return result;
+}
+
+std::move_only_function<void(caf::message)> task_set::answer_later() {
+  return [self = actor_->address(), caller = actor_->make_response_promise()](caf::message response) mutable {
+    if (const auto alive = handle_if_alive(self)) caller.deliver(std::move(response));
+  };
 }
 
 void task_set::start(task<caf::message> work) {

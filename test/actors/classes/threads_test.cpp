@@ -60,4 +60,33 @@ TEST_CASE_FIXTURE(two_nodes, "a task awaits a function that blocks, and gets its
   CHECK(handle.fail().within(60s).get().error().detail.contains("boom"));
 }
 
+struct gate {
+  static constexpr auto protocol = "gate/1.0";
+  hanse::task<> hold() const {
+    const auto copy = opened;
+    co_await hanse::sleep_for(caf::infinite); // a timer would hold the actor
+  }
+  hanse::task<> wait() const { static_cast<void>(co_await opened); }
+  hanse::deferred<> pass() {
+    has_passed = true;
+    return std::exchange(opened, {}); // the task of `hold` has the last copy
+  }
+  bool is_passed() const { return has_passed; }
+  HANSE_METHODS(hold, wait, pass, is_passed)
+
+  hanse::deferred<> opened;
+  bool has_passed = false;
+};
+
+TEST_CASE_FIXTURE(two_nodes, "a node stops while a caller and a task wait for a deferred result") {
+  const auto handle = here->remote<gate>(there->spawn_engine<gate>({})->id); // only its node holds the actor
+  handle.hold().send();
+  handle.wait().send();
+  REQUIRE_FALSE(*handle.is_passed().get());
+  auto passed = std::async(std::launch::async, [&] { return handle.pass().get(); });
+  while (!*handle.is_passed().get()) std::this_thread::yield();
+  there.reset();
+  CHECK(passed.get().outcome() == hanse::request_outcome::in_doubt);
+}
+
 } // namespace shop::threads
