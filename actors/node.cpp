@@ -514,7 +514,9 @@ expected<std::vector<std::pair<identity, bytes>>> internal::ask_group(const node
 }
 
 void internal::run_in(const caf::strong_actor_ptr& self, std::function<void()> work) {
-  compat::deliver(self, nullptr, caf::make_message_id(), caf::make_message(caf::make_action(std::move(work))), nullptr);
+  // CAF 1.2 never destroys the function of an action that throws.
+  auto action = caf::make_action([work = std::move(work)]() mutable { std::exchange(work, {})(); });
+  compat::deliver(self, nullptr, caf::make_message_id(), caf::make_message(std::move(action)), nullptr);
 }
 
 void internal::run_in_background(caf::actor_system& system, std::function<void()> work) {

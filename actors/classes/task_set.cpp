@@ -63,10 +63,11 @@ public:
     if (!alive || delay == caf::infinite) return;
     if (delay <= caf::timespan::zero()) return run_in(alive, [next] { next.resume(); });
     const auto timer = timers_.emplace(timers_.end());
-    *timer = actor.run_delayed(delay, [this, timer, next] {
-      if (!next.is_waiting()) return;
+    *timer = actor.run_delayed(delay, [this, timer, next = next]() mutable {
+      const auto due = std::move(next); // CAF 1.2 never destroys the function of an action that throws
+      if (!due.is_waiting()) return;
       timers_.erase(timer);
-      next.resume();
+      due.resume();
     });
   }
 
