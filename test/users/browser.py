@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Iterator
 
 TIMEOUT_S = 90
-PHONE, DESKTOP = 390, 1400  # widths in pixels
+PHONE, LAPTOP, DESKTOP = 390, 1280, 1400  # widths in pixels
 
 
 class Tab:

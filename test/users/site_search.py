@@ -14,7 +14,7 @@ import threading
 from pathlib import Path
 from typing import Any
 
-from browser import DESKTOP, PHONE, Tab, chromium
+from browser import DESKTOP, LAPTOP, PHONE, Tab, chromium
 
 # What a reader types, and the page that must be among the first three results. Without a page, any will do that has the text.
 SEARCHES = {
@@ -27,6 +27,8 @@ SEARCHES = {
     "production": "guide/production.html",
     "authorization": "guide/access-control.html",
     "who may call": "guide/access-control.html",
+    "access-control": "guide/access-control.html",
+    "dead-letters": "guide/durable.html",
 }
 RESULTS = "[...document.querySelectorAll('.md-search-result__link')]"
 
@@ -75,12 +77,17 @@ def search_by_keyboard(tab: Tab, base: str) -> None:
     tab.wait_for(f"location.href == {json.dumps(second)}")
 
 
+def forget_scheme(tab: Tab, base: str) -> None:
+    """The theme remembers the first scheme that it has shown."""
+    tab.visit("about:blank")
+    tab.call("Storage.clearDataForOrigin", origin=base, storageTypes="local_storage")
+
+
 def read_diagram(tab: Tab, base: str, page: str, name: str) -> None:
     """On a phone, a diagram keeps its size, scrolls and opens. It is dark if the reader's system is."""
     picture = f"document.querySelector('.picture img[src$=\"{name}.svg\"]')"
     for width, scheme in (DESKTOP, "dark"), (DESKTOP, "light"), (PHONE, "dark"):
-        tab.visit("about:blank")
-        tab.call("Storage.clearDataForOrigin", origin=base, storageTypes="local_storage")  # the theme remembers the first scheme
+        forget_scheme(tab, base)
         tab.visit(f"{base}/{page}", width, scheme)
         tab.wait_for(f"document.body.dataset.mdColorScheme == '{'slate' if scheme == 'dark' else 'default'}'")
         tab.wait_for(f"{picture}.scrollIntoView({{block: 'center'}}), document.getAnimations().length == 0")
@@ -93,11 +100,40 @@ def read_diagram(tab: Tab, base: str, page: str, name: str) -> None:
     tab.wait_for("location.pathname.endsWith('.svg')")
 
 
+def fit_pictures(tab: Tab, site: Path) -> None:
+    """On a laptop, no picture needs scrolling."""
+    pages = [page for page in sorted(site.rglob("*.html")) if 'class="picture"' in page.read_text(encoding="utf-8")]
+    assert len(pages) > 10, pages
+    for page in pages:
+        tab.visit(page.as_uri(), LAPTOP)
+        clipped = tab.value_of("[...document.querySelectorAll('.picture')].filter(e => e.scrollWidth > e.clientWidth).map(e => e.href)")
+        assert not clipped, f"{page.name} clips {clipped}"
+
+
+def read_api(tab: Tab, base: str) -> None:
+    """The C++ reference fits a phone, and is dark if the manual is."""
+    is_dark = "getComputedStyle(document.documentElement).filter.includes('invert')"
+    for page in "index", "annotated", "files", "namespacehanse", "classhanse_1_1node", "classhanse_1_1node-members", "node_8hpp_source":
+        tab.visit(f"{base}/api/{page}.html", PHONE)
+        tab.photograph(f"api-{page}")
+        assert tab.value_of("document.documentElement.scrollWidth") <= PHONE, f"api/{page} is wider than the screen"
+    for scheme in "light", "dark":
+        forget_scheme(tab, base)
+        tab.visit(f"{base}/api/classhanse_1_1node.html", LAPTOP, scheme)
+        tab.photograph(f"api-{scheme}")
+        assert tab.value_of(is_dark) == (scheme == "dark"), f"the reference ignores the system's {scheme} scheme"
+        tab.visit(f"{base}/index.html", LAPTOP, scheme)
+        tab.click("document.querySelector('[data-md-component=palette] label:not([hidden])')")
+        tab.wait_for(f"document.body.dataset.mdColorScheme == '{'default' if scheme == 'dark' else 'slate'}'")
+        tab.visit(f"{base}/api/index.html", LAPTOP, scheme)
+        assert tab.value_of(is_dark) == (scheme == "light"), "the reference ignores the manual's switch"
+
+
 def switch_tabs(tab: Tab, base: str) -> None:
     """A snippet shows the default CAF and C++ at first, and the other form after a click."""
     article = "document.querySelector('article').innerText"
-    for page, label, first, second in (("engines", "CAF 1.x", "self->request(calculator", "self->mail(calc::"),
-                                       ("objects", "Python", "struct orders", "class Orders")):
+    for page, label, first, second in (("typed-actors", "CAF 1.x", "self->request(handle", "self->mail(greeting::"),
+                                       ("objects", "Python", "class orders", "class Orders")):
         tab.visit(f"{base}/guide/{page}.html")
         assert first in tab.value_of(article) and second not in tab.value_of(article), f"guide/{page} begins with the wrong tab"
         switch = f"[...document.querySelectorAll('.tabbed-labels label')].find(label => label.textContent == '{label}')"
@@ -125,6 +161,8 @@ def main() -> int:
         switch_tabs(tab, bases[0])
         read_diagram(tab, bases[1], "guide/durable.html", "durable-transfer")
         read_diagram(tab, bases[1], "guide/engines.html", "message-path")
+        fit_pictures(tab, site)
+        read_api(tab, bases[1])
         requested = {event["request"]["url"] for event in tab.reported("Network.requestWillBeSent")}
         foreign = sorted(url for url in requested if not url.startswith(("data:", "blob:", *(f"{base}/" for base in bases))))
         assert len(requested) > 10 and not foreign, f"the pages request {foreign}"

@@ -22,10 +22,11 @@
     return words.flatMap(word => Object.hasOwn(synonyms, word) ? synonyms[word].split(" ") : [word]);
   }
 
-  // Matches the words that begin like this one, so that "calls" finds "call" and "caller".
+  // Matches the words that begin like this one, so that "calls" finds "call" and "caller". A hyphen between letters also
+  // matches a space, so that "access-control" finds "access control".
   function pattern_of(word) {
     const stem = word.replace(/(?<=^[a-z]{4,})(ing|ed|es|(?<!s)s|e|y)$/, "");
-    return `(?<![a-z0-9])${escaped(stem)}` + (stem.length < 3 && /^[a-z]+$/.test(stem) ? "\\b" : "\\w*");
+    return `(?<![a-z0-9])${escaped(stem).replace(/(?<=[a-z])-(?=[a-z])/g, "[- ]")}` + (stem.length < 3 && /^[a-z]+$/.test(stem) ? "\\b" : "\\w*");
   }
 
   // Returns the entries that match, best first, and of each page of the manual only the best.
@@ -43,7 +44,8 @@
       if (!(found > .6)) continue; // a question may have a word or two that the answer lacks
       let score = share(counts, saturated) * found;
       if (words.length > 1) score += saturated(count(phrase, entry.folded_text) + 4 * count(phrase, entry.folded_title)) / 2;
-      if (entry.folded_title === name || entry.folded_title.endsWith("::" + name)) score += 1 / entry.folded_title.split("::").length;
+      if (entry.folded_title === name || entry.folded_title === name.replaceAll("-", " ") ||
+          entry.folded_title.endsWith("::" + name)) score += 1 / entry.folded_title.split("::").length;
       if (entry.is_api) score *= is_code ? 1.25 : .5;
       else if (!entry.location.includes("#")) score *= 1.3; // the start of a page says what the page is about
       if (entry.location.startsWith("guide/")) score *= 1.25; // a guide shows how, and links to the rest
