@@ -107,7 +107,7 @@ void print_once(command_context& c, observer& nodes, const top_options& o, const
   }
   c.print(view, [&] {
     const auto width = std::max<std::size_t>(style_of_stdout().width, 100);
-    for (const auto& line : draw_top(view, width, 0)) c.out << line.text << '\n';
+    for (const auto& line : draw_top(with_distinct_names(view), width, 0)) c.out << line.text << '\n';
   });
 }
 
@@ -116,7 +116,7 @@ void watch(observer& nodes, const stop_event& abort) {
   auto shown = top_section::all;
   constexpr const char* names[top_sections] = {"all", "nodes", "links", "domains", "topics", "drops", "findings"};
   while (!abort.is_set()) {
-    const auto view = nodes.look(answer_wait, &abort);
+    const auto view = with_distinct_names(nodes.look(answer_wait, &abort));
     const auto next = steady_now() + redraw;
     while (!abort.is_set()) {
       const auto size = screen.size();

@@ -77,9 +77,10 @@ struct watched_node {
                                      {"pending", 0},
                                      {"forked", json::array()},
                                      {"state", "aa"}}}}});
-    backend.set("domain_members", {{"members",
-                                    {{{"identity", "hk1a"}, {"name", "a"}, {"level", 1}, {"online", true}},
-                                     {{"identity", "hk1b"}, {"name", "b"}, {"level", 9}, {"online", false}}}}});
+    backend.set("domain_members",
+                {{"members",
+                  {{{"identity", watched_id("a")}, {"name", "a"}, {"level", 1}, {"online", true}},
+                   {{"identity", watched_id("b")}, {"name", "b"}, {"level", 9}, {"online", false}}}}});
     set_counters(10, 1000, 2, 0);
     peer_ = peer;
     set_link(100, 5000, 1000);

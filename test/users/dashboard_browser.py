@@ -5,12 +5,13 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import unittest
 
 from browser import DESKTOP, PHONE, chromium
-from lab import HANSE, Lab, Node, answer, run, said, until
+from lab import HANSE, Lab, Node, answer, new_key, ok, run, said, until
 
 NAMES = [f"hamburg-terminal-{number}" for number in range(1, 14)] + ["customs-office-of-the-free-and-hanseatic-city-of-hamburg"]
 DRAWN = "[...document.querySelectorAll('#topology .node')]"
@@ -31,16 +32,10 @@ def cut_off(selector, frame):
         return box.left < frame.left - 1 || box.right > frame.right + 1; }}).map(e => e.textContent)"""
 
 
-class Dashboard(Lab):
-    """Fifteen nodes, each with a link to every other."""
-
+class Page(Lab):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.others = []
-        for name in NAMES:
-            cls.others.append(Node(name, allow_private=True, peers=[node.ready["ticket"] for node in [cls.node, *cls.others]]))
-            cls.addClassCleanup(cls.others[-1].stop)
         cls.tab = cls.enterClassContext(chromium())
 
     def tearDown(self):
@@ -55,12 +50,75 @@ class Dashboard(Lab):
         self.tab.wait_for(f"{DRAWN}.length > 0")
         return process
 
+    def drawn_names(self):
+        return self.tab.value_of(texts("#topology .node text:first-of-type"))
+
+
+class Members(Page):
+    """Nodes in the domain of the first one."""
+
+    def join_lab(self, folder, name):
+        node = Node(folder, name=name, allow_private=True)
+        self.addCleanup(node.stop)
+        ok("--socket", node.socket, "domain", "join", ok("domain", "invite", "lab"))
+        return node
+
+    def test_nodes_with_similar_or_equal_names_look_different(self):
+        names = ["kiel", "kiel", "bremerhaven-container-terminal-1", "bremerhaven-container-terminal-2"]
+        ok("domain", "create", "--owner", self.shared("owner.key"), "--replaces", self.shared("lab.json"), "--config", "-",
+           "--out", "lab.json", input=b'{"permissions": {"admit": 254}}')
+        ok("domain", "publish", "lab.json")
+        sockets = []
+        for index, name in enumerate(names):
+            node, newcomer = self.join_lab(f"node-{index}", name), new_key(f"{index}.key")
+            # A member gets a lane with its first block.
+            until(lambda: run("--socket", node.socket, "domain", "promote", "lab", newcomer, "--level", "200").returncode == 0)
+            sockets += "--socket", node.socket
+        self.show(*sockets)
+        lanes = "[...document.querySelector('.lace')?.shadowRoot?.querySelectorAll('.head') || []]"
+        self.tab.wait_for(f"{lanes}.filter(e => /^(kiel|bremer)/.test(e.textContent)).length == 4")
+        self.tab.photograph("dashboard-namesakes", is_whole=True)
+        shown = self.tab.value_of(texts("#nodes td:first-child"))
+        self.assertEqual(len(set(shown)), 4, shown)
+        for others in self.drawn_names(), self.tab.value_of(texts("#domains td:first-child")), self.tab.value_of(f"{lanes}.map(e => e.textContent)"):
+            self.assertLessEqual(set(shown), set(others))
+        self.assertTrue(self.tab.value_of(f"{lanes}.every(e => e.getBBox().width <= e.previousElementSibling.getBBox().width)"))
+        rows = ok("top", "--once", *sockets).partition("\nNODE")[2].splitlines()[1:5]
+        self.assertEqual(len({row.split("  ")[0] for row in rows}), 4, rows)
+
+    def test_a_topic_has_one_count_of_nodes_and_sends_nothing_to_a_dead_one(self):
+        reader = self.join_lab("reader", "reader")
+        ok("topic", "create", "--domain", "lab", "--name", "tides")
+        until(lambda: "tides" in ok("--socket", reader.socket, "topic", "list"))
+        for node in self.node, reader:
+            self.addCleanup(self.enterContext(subprocess.Popen([HANSE, "--socket", node.socket, "sub", "tides"], stderr=subprocess.DEVNULL)).terminate)
+        self.show("--socket", self.node.socket, "--socket", reader.socket)
+        self.tab.click("[...document.querySelectorAll('#topics button')].find(e => e.textContent == 'tides')")
+        self.tab.wait_for("document.querySelectorAll('#topics path').length == 1")
+        count = self.tab.value_of("[...document.querySelectorAll('#topics tr')].find(e => e.cells[0].textContent == 'tides').cells[2].textContent")
+        self.assertEqual([count, re.search(r"tides +(\d+)", ok("topic", "list"))[1]], ["2", "2"])
+        reader.process.send_signal(signal.SIGSTOP)  # its neighbour notices this even later than a crash
+        self.addCleanup(reader.process.send_signal, signal.SIGCONT)
+        self.tab.wait_for("document.querySelector('#topics .down') != null")
+        self.tab.photograph("dashboard-topic", is_whole=True)
+        self.assertEqual(self.tab.value_of("document.querySelectorAll('#topics path').length"), 0)
+        self.assertEqual(self.tab.value_of(texts("#topics .down .small")), ["no answer"])
+
+
+class Dashboard(Page):
+    """Fifteen nodes, each with a link to every other."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.others = []
+        for name in NAMES:
+            cls.others.append(Node(name, allow_private=True, peers=[node.ready["ticket"] for node in [cls.node, *cls.others]]))
+            cls.addClassCleanup(cls.others[-1].stop)
+
     def show_all(self, width):
         self.show("--cluster", self.work, width=width)
         self.tab.wait_for("document.querySelectorAll('#links tbody tr').length == 105 && !state.view.nodes.some(n => !n.ok) && (state.paused = true)")
-
-    def drawn_names(self):
-        return self.tab.value_of(texts("#topology .node text:first-of-type"))
 
     def at_both_widths(self):
         for width in PHONE, DESKTOP:
@@ -82,6 +140,14 @@ class Dashboard(Lab):
                     self.tab.click(f"{DRAWN}[{index}].querySelector('{part}')")
                     self.assertEqual(self.tab.value_of(texts("#topology .chosen text:first-of-type")), [name])
                     self.assertEqual(self.tab.value_of(OVERLAPPING_LABELS), [])
+
+    def test_the_details_of_a_selected_node_are_in_view(self):
+        for width in self.at_both_widths():
+            for index in -1, 0:
+                self.tab.click(f"{DRAWN}.at({index}).querySelector('circle')")
+                self.tab.photograph(f"dashboard-details-{width}")
+                self.assertTrue(self.tab.value_of("""{ const box = document.getElementById('node-detail').getBoundingClientRect();
+                                                       box.height > 0 && box.top >= 0 && box.bottom <= innerHeight + 1; }"""))
 
     def test_the_engines_are_in_view_and_the_domains_come_before_the_links(self):
         for _ in self.at_both_widths():

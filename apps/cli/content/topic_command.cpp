@@ -67,8 +67,9 @@ void print_topics(command_context& c, const topic_list_request::reply& known) {
   text_table table{{"topic", "name", ">nodes", ">delivered", "here"}};
   for (const auto& t : known.topics) {
     const auto* state = t.joined ? "joined" : t.here ? "joining" : "-";
+    const auto nodes = t.nodes.size() + (t.here ? 1 : 0); // a node does not list itself
     table.add({to_string(t.topic), printable(t.wanted_name ? '(' + *t.wanted_name + ')' : t.name),
-               std::to_string(t.nodes.size()), std::to_string(t.delivered), state});
+               std::to_string(nodes), std::to_string(t.delivered), state});
   }
   table.print(c.out);
 }

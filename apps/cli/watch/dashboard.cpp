@@ -135,7 +135,7 @@ private:
   json look() {
     std::lock_guard lock{looking_};
     if (seen_at_ && steady_now() < *seen_at_ + look_fresh) return seen_;
-    seen_ = nodes_.look(answer_wait, &stopping_);
+    seen_ = with_distinct_names(nodes_.look(answer_wait, &stopping_));
     seen_at_ = steady_now();
     return seen_;
   }

@@ -2,6 +2,7 @@
 // text comes from peers: it is escaped, and identities are shortened.
 #include "hanse/cli/watch/lace_picture.hpp"
 
+#include "hanse/cli/watch/observer.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
@@ -13,40 +14,56 @@ namespace {
 
 using lace_reply = domain_graph_request::reply;
 
-constexpr int lane_width = 132, row_height = 44, radius = 9, margin_top = 74, left = 24;
+constexpr int lane_width_min = 132, letter_width = 8, row_height = 44, radius = 9, margin_top = 74, left = 24;
 
 std::string short_id(const std::string& id) {
   return id.size() <= 14 ? id : id.substr(0, 9) + "…" + id.substr(id.size() - 4);
 }
 
-std::string label_of(const lace_creator& creator) {
-  return creator.name.empty() ? short_id(to_string(creator.id)) : printable(creator.name);
+std::string label_of(const lace_reply& graph, const lace_creator& creator) {
+  const auto id = to_string(creator.id);
+  if (creator.name.empty()) return short_id(id);
+  const bool has_namesake = std::ranges::count(graph.creators, creator.name, &lace_creator::name) > 1;
+  return printable(has_namesake ? distinct_name(creator.name, id) : creator.name);
 }
 
 struct point {
   int x = 0, y = 0;
 };
 
+/// A creator's column, which is as wide as its label.
+struct lane {
+  std::string label;
+  int x = 0, width = 0;
+
+  int middle() const { return x + width / 2; }
+};
+
 /// The position of each block. Rows have no gaps. Blocks of one creator and height (a fork) are side by side.
 struct layout {
+  std::vector<lane> lanes;
   std::vector<point> at;
   int width = 0, height = 0;
 
   explicit layout(const lace_reply& graph) {
+    int x = left;
+    for (const auto& creator : graph.creators) {
+      const auto label = label_of(graph, creator);
+      lanes.push_back({label, x, std::max(lane_width_min, letter_width * (static_cast<int>(width_of(label)) + 2))});
+      x += lanes.back().width;
+    }
     const auto& blocks = graph.blocks;
     std::map<std::uint64_t, int> rows;
     for (const auto& b : blocks) rows[b.height] = 0;
     int row = 0;
     for (auto& [h, r] : rows) r = row++;
-    std::map<std::pair<int, int>, int> used; // lane, row
+    std::map<std::pair<std::size_t, int>, int> used; // lane, row
     for (const auto& b : blocks) {
-      const auto lane = static_cast<int>(b.creator);
       const auto r = rows.at(b.height);
-      const auto beside = std::min(used[{lane, r}]++, 4);
-      at.push_back(
-          {left + lane * lane_width + lane_width / 2 + beside * (2 * radius + 8), margin_top + r * row_height});
+      const auto beside = std::min(used[{b.creator, r}]++, 4);
+      at.push_back({lanes.at(b.creator).middle() + beside * (2 * radius + 8), margin_top + r * row_height});
     }
-    width = std::max(320, 2 * left + static_cast<int>(graph.creators.size()) * lane_width);
+    width = std::max(320, x + left);
     height = margin_top + std::max(1, row) * row_height + 10;
   }
 };
@@ -78,12 +95,12 @@ std::string svg_body(const lace_reply& graph, const layout& l) {
   std::ostringstream out;
   const auto& creators = graph.creators;
   for (std::size_t i = 0; i < creators.size(); ++i) {
-    const auto x = left + static_cast<int>(i) * lane_width;
+    const auto& column = l.lanes[i];
     const auto liar = creators[i].forked;
-    out << "<rect class=\"lane" << (i % 2 ? " odd" : "") << "\" x=\"" << x << "\" y=\"8\" width=\"" << lane_width
-        << "\" height=\"" << l.height - 16 << "\"/>\n<text class=\"head" << (liar ? " liar" : "") << "\" x=\""
-        << x + lane_width / 2 << "\" y=\"30\">" << markup_text(printable(label_of(creators[i]), 16)) << "</text>\n"
-        << "<text class=\"sub" << (liar ? " liar" : "") << "\" x=\"" << x + lane_width / 2 << "\" y=\"47\">"
+    out << "<rect class=\"lane" << (i % 2 ? " odd" : "") << "\" x=\"" << column.x << "\" y=\"8\" width=\""
+        << column.width << "\" height=\"" << l.height - 16 << "\"/>\n<text class=\"head" << (liar ? " liar" : "")
+        << "\" x=\"" << column.middle() << "\" y=\"30\">" << markup_text(column.label) << "</text>\n"
+        << "<text class=\"sub" << (liar ? " liar" : "") << "\" x=\"" << column.middle() << "\" y=\"47\">"
         << (liar                 ? "writes at two places"
             : !creators[i].level ? "no member"
                                  : "level " + std::to_string(*creators[i].level))
@@ -95,7 +112,7 @@ std::string svg_body(const lace_reply& graph, const layout& l) {
     const auto& b = blocks[i];
     out << "<g class=\"block " << class_of(graph, b) << "\"><circle cx=\"" << l.at[i].x << "\" cy=\"" << l.at[i].y
         << "\" r=\"" << radius << "\"/><text x=\"" << l.at[i].x << "\" y=\"" << l.at[i].y + 4 << "\">" << b.seq
-        << "</text><title>" << markup_text(label_of(creators.at(b.creator))) << ", block " << b.seq
+        << "</text><title>" << markup_text(l.lanes.at(b.creator).label) << ", block " << b.seq
         << (b.is_fork ? " (second life)" : "") << "\n"
         << markup_text(printable(b.text.empty() ? b.kind : b.text)) << "\n"
         << b.id << "</title></g>\n";
@@ -110,7 +127,7 @@ constexpr const char* style = R"(
 --own:#7d8899;--merge:#6f5fb0;--put:#5aa2e0;--add:#46bd86;--out:#f0984a;--owner:#a580f0;--ack:#8b97a8;--bad:#ff5a52;--on:#0b0f14}}
 svg{background:var(--bg);font:12px system-ui,sans-serif}
 .lane{fill:var(--bg)}.lane.odd{fill:var(--lane)}
-.head{fill:var(--fg);font-weight:600;text-anchor:middle}.sub{fill:var(--dim);font-size:11px;text-anchor:middle}
+.head{fill:var(--fg);font-family:ui-monospace,monospace;font-weight:600;text-anchor:middle}.sub{fill:var(--dim);font-size:11px;text-anchor:middle}
 .head.liar,.sub.liar{fill:var(--bad)}
 path{fill:none;stroke-width:1.5}.own{stroke:var(--own)}.merge{stroke:var(--merge)}
 .block circle{fill:var(--put);stroke:var(--bg);stroke-width:2}

@@ -8,9 +8,11 @@
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/topics.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
+#include "hanse/text/json/json_field.hpp"
 #include "hanse/text/json/json_members.hpp"
 
 #include <algorithm>
+#include <format>
 #include <future>
 #include <set>
 
@@ -208,6 +210,34 @@ json observer::look(milliseconds wait, const stop_event* cancel) {
     view["nodes"].push_back(std::move(node));
   }
   looked_ = now;
+  return view;
+}
+
+std::string distinct_name(std::string_view name, std::string_view id) {
+  return std::format("{} #{}", name, id.substr(id.size() - std::min<std::size_t>(id.size(), 4)));
+}
+
+json with_distinct_names(json view) {
+  std::map<std::string, std::map<std::string, std::vector<json*>>> bearers; // by kind and name, and then by identity
+  const auto note = [&](const char* kind, json& entry, const char* id_key) {
+    const auto name = field(entry, "name"), id = field(entry, id_key);
+    if (!name.empty() && !id.empty()) bearers[std::format("{} {}", kind, name)][id].push_back(&entry);
+  };
+  for (auto& node : view["nodes"]) {
+    note("node", node, "identity");
+    if (!node.value("ok", false)) continue;
+    for (auto& link : node["links"]) note("node", link, "peer");
+    for (auto& topic : node["topics"]) note("topic", topic, "topic");
+    for (auto& domain : node["domains"]) {
+      note("domain", domain, "domain");
+      for (auto& member : domain["list"]) note("node", member, "identity");
+    }
+  }
+  for (const auto& [name, namesakes] : bearers) {
+    if (namesakes.size() == 1) continue;
+    for (const auto& [id, entries] : namesakes)
+      for (auto* entry : entries) (*entry)["name"] = distinct_name(field(*entry, "name"), id);
+  }
   return view;
 }
 

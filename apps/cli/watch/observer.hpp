@@ -49,6 +49,12 @@ private:
   std::optional<steady_time> looked_;
 };
 
+/// Returns `name` with the end of `id`, which tells it from a namesake: "kiel #7xq4".
+std::string distinct_name(std::string_view name, std::string_view id);
+
+/// Prepares the result of observer::look() for people: nodes, domains and topics that share a name get distinct ones.
+nlohmann::json with_distinct_names(nlohmann::json view);
+
 /// The steps of one trace at several nodes.
 struct trace_path {
   struct asked_node {

@@ -3,6 +3,7 @@
 #include "hanse/cli/watch/top_screen.hpp"
 
 #include "hanse/text/json/json_field.hpp"
+#include "hanse/text/terminal_text.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
@@ -54,12 +55,20 @@ std::string rtt(const json& link) {
   return *us < 1000 ? "<1 ms" : duration_text(static_cast<std::uint64_t>(*us)); // links measure in milliseconds
 }
 
+/// Cuts a long name in the middle, because similar names mostly differ at their ends.
+std::string fitted(const std::string& name) {
+  if (width_of(name) <= name_width) return name;
+  std::string_view end = name;
+  while (width_of(end) > name_width / 2) take_character(end);
+  return printable(name, name_width / 2 - 1).append(end);
+}
+
 std::string named(const json& object, const char* id_key) {
-  return printable(field(object, "name", field(object, id_key)), name_width - 1);
+  return fitted(field(object, "name", field(object, id_key)));
 }
 
 std::string name_of(const json& node) {
-  if (!field(node, "name").empty()) return printable(field(node, "name"), name_width - 1);
+  if (!field(node, "name").empty()) return fitted(field(node, "name"));
   const auto path = field(node, "socket");
   return path.size() <= name_width ? path : "…" + path.substr(path.size() - name_width + 1);
 }

@@ -129,7 +129,7 @@ function show_trace(id) {
 // Draws a lane for each node and a row for each step. The reasons of drops also stand above the picture, which may scroll.
 function draw_path(box, events, graph) {
   const lanes = [...new Set(events.map(e => e.node))], row = 30, left = 96, top = 40;
-  const heads = lanes.map(lane => events.find(e => e.node === lane).node_name || short_id(lane));
+  const heads = lanes.map(lane => graph.nodes.get(lane)?.name || events.find(e => e.node === lane).node_name || short_id(lane));
   const lane_width = Math.max(190, ...heads.map(head => 1.2 * text_width(head) + 16)); // heads are bold
   const x_of = node => left + lanes.indexOf(node) * lane_width;
   const text_of = e => e.event + (e.detail ? ({send: " to ", receive: " from "}[e.event] || " ") + (e.detail.startsWith("hk1") ? called(graph, e.detail) : e.detail) : "");

@@ -114,7 +114,9 @@ function draw_links(group, links, layout, look_of, title_of = () => "") {
   });
 }
 
-function draw_nodes(place, nodes, layout, chosen, choose, text_of) {
+// `rates_of` returns the line below the name of a watched node that answers.
+function draw_nodes(place, nodes, layout, chosen, choose, rates_of) {
+  const text_of = n => n.watched ? (n.ok ? rates_of(n.node) : "no answer") : (n.ok ? "not watched" : "no link");
   place.choose_node = choose;
   keep(place.dots, nodes, n => n.id, n => {
     const g = document.createElementNS(svg_space, "g");
@@ -173,13 +175,11 @@ function draw_topology(place, graph, chosen, choose) {
     set_attributes(text, {class: "small", x: l.x.toFixed(1), y: l.y.toFixed(1)});
     set_text(text, number_text(sum([l.link.messages_in.per_s, l.link.messages_out.per_s])) + "/s");
   });
-  draw_nodes(place, nodes, layout, chosen, choose, n => {
-    if (!n.watched) return n.ok ? "not watched" : "no link";
-    return n.ok ? `${rate(n.node.messages.received)} in, ${rate(n.node.messages.sent)} out` : "no answer";
-  });
+  draw_nodes(place, nodes, layout, chosen, choose, node => `${rate(node.messages.received)} in, ${rate(node.messages.sent)} out`);
 }
 
-// Draws who sends a topic's payloads to whom, as far as watched nodes report it.
+// Draws who sends a topic's payloads to whom, as far as watched nodes report it. A node keeps a lost neighbour for a
+// while, so only pairs with a link and without a silent end are drawn.
 function draw_topic(place, graph, topic_id, members) {
   const nodes = members.map(id => graph.nodes.get(id) || {id, name: short_id(id), watched: false, ok: true});
   const layout = lay_out(place, "Nodes of the topic", nodes), pairs = new Map();
@@ -187,15 +187,15 @@ function draw_topic(place, graph, topic_id, members) {
     const told = n.watched && n.ok && n.node.topics.find(t => t.topic === topic_id);
     if (!told) continue;
     for (const peer of told.neighbours || []) {
-      if (!layout.at.has(peer)) continue;
       const key = [n.id, peer].sort().join(" "), pair = pairs.get(key) || {key, a: n.id, b: peer, tree: false};
+      if (!layout.at.has(peer) || !graph.links.has(key) || !graph.nodes.get(peer).ok) continue;
       pair.tree = pair.tree || told.eager.includes(peer);
       pairs.set(key, pair);
     }
   }
   draw_links(place.edges, [...pairs.values()], layout, p => ({"stroke-width": p.tree ? 2.5 : 1.2, class: p.tree ? "tree" : "lazy"}));
-  draw_nodes(place, nodes, layout, null, () => {}, n => {
-    const t = n.watched && n.ok && n.node.topics.find(x => x.topic === topic_id);
-    return !n.watched ? "not watched" : t && t.joined ? rate(t.delivered) + "/s" : "not joined";
+  draw_nodes(place, nodes, layout, null, () => {}, node => {
+    const t = node.topics.find(x => x.topic === topic_id);
+    return t && t.joined ? rate(t.delivered) + "/s" : "not joined";
   });
 }
