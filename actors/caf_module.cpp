@@ -12,7 +12,7 @@ void caf_module::add_module_options(caf::actor_system_config& config) {
   if (config.custom_options().qualified_name_lookup("hanse", "name")) return; // it was loaded before
   caf::config_option_adder{config.custom_options(), "hanse"}
       .add<std::string>("name", "the node's name, for people")
-      .add<std::string>("data-dir", "the folder for the node's durable state")
+      .add<std::string>("data-dir", "the directory for the node's durable state")
       .add<std::string>("log", "quiet, error, warning, info, debug or trace")
       .add<std::string>("default-callers", "who may call an engine without a rule: known or anybody");
   add_unchecked_option<std::vector<std::string>>(config, "listen", "addresses such as tls://127.0.0.1:0");

@@ -271,7 +271,7 @@ expected<unit> folder_writer::end_folder() {
 
 expected<unit> folder_writer::write(byte_view stream) {
   while (!stream.empty()) {
-    if (root_.get() >= 0) return error{errc::trailing_bytes, "the stream of a folder goes on after its end"};
+    if (root_.get() >= 0) return error{errc::trailing_bytes, "the stream of a directory goes on after its end"};
     if (file_left_ > 0) {
       const auto size = ::write(file_.get(), stream.data(), std::min<std::uint64_t>(stream.size(), file_left_));
       if (size < 0 && errno == EINTR) continue;
@@ -316,7 +316,7 @@ expected<unit> folder_writer::move_entries() {
 }
 
 expected<unit> folder_writer::finish() {
-  if (root_.get() < 0) return error{errc::truncated, "the stream of a folder has ended early"};
+  if (root_.get() < 0) return error{errc::truncated, "the stream of a directory has ended early"};
   // One call for the whole file system waits for the disk once, where fsync would wait for each file.
   const auto sync = [this] { return skips_syncs || ::syncfs(hidden_.get()) == 0; };
   if (!sync()) return folder_failure(target_, errno);

@@ -30,7 +30,7 @@ private:
     if (buffered_.empty()) {
       const bool is_direct = into.size() >= buffer_.size();
       HANSE_TRY(const auto size, stream_(is_direct ? into : std::span{buffer_}));
-      if (size == 0) return error{errc::truncated, "the stream of a folder has ended early"};
+      if (size == 0) return error{errc::truncated, "the stream of a directory has ended early"};
       if (is_direct) return size;
       buffered_ = byte_view{buffer_}.first(size);
     }

@@ -96,7 +96,7 @@ private:
   }
 
   expected<std::shared_ptr<durable_engine>> host_without_actor(const std::shared_ptr<node_core>& core) const {
-    if (!row_.key) return error{errc::not_found, "it has unsent messages; spawn it again, so that it can send them"};
+    if (!row_.key) return error{errc::not_found, "it has undelivered messages; spawn it again to send them"};
     HANSE_TRY(auto engine, durable_engine::open(core, {.name = row_.name, .key = row_.key}));
     engine_entry entry;
     entry.id = id_;

@@ -180,7 +180,7 @@ private:
   static constexpr std::size_t lists = (std::size_t{0} + ... + outcome_parameter<Parameters>::is_list);
   static constexpr std::size_t outcomes = (lists + ... + outcome_parameter<Parameters>::is_one);
   static constexpr std::size_t plain = sizeof...(Parameters) - outcomes;
-  static_assert(lists == 0 || outcomes == 1, "a continuation takes an expected for each question, or one vector");
+  static_assert(lists == 0 || outcomes == 1, "a continuation takes an expected for each call, or one vector");
 
   template <class Body>
   static void run(object_turn& turn, const Body& body) {

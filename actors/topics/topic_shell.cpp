@@ -339,7 +339,7 @@ void topic_shell::count_drops() {
       };
       report(was.unauthorised, is.unauthorised, errc::permission_denied, "events of a publisher that may not publish");
       report(was.invalid, is.invalid, errc::bad_signature, "malformed or forged events");
-      report(was.forked, is.forked, errc::untrusted, "events of a publisher that has contradicted itself");
+      report(was.forked, is.forked, errc::untrusted, "events of a publisher that has forked");
       report(was.refused, is.refused, errc::rate_limited, "requests for repair beyond a member's share");
       report(was.dropped, is.dropped, errc::queue_full,
              "events that exceeded the quota for waiting, or fit no earlier event");

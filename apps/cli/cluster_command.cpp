@@ -115,7 +115,7 @@ void add_fidelity_option(CLI::App& command, cluster_arguments& a) {
 }
 
 void add_host_options(CLI::App& command, cluster_arguments& a) {
-  command.add_option("--copy", a.copies, "One more file or folder that the scenario uses; hosts get a copy")
+  command.add_option("--copy", a.copies, "One more file or directory that the scenario uses; hosts get a copy")
       ->type_name("PATH")
       ->allow_extra_args(false);
   command.add_option("--host-timeout", a.host_timeout_s, "Seconds of silence after which a host counts as lost")

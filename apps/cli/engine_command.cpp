@@ -70,8 +70,8 @@ std::string tries_in(const failed_message& m) {
 }
 
 std::string shown_number(const failed_message& m) {
-  if (m.retry_number) return std::to_string(*m.retry_number) + " (set aside)";
-  return m.number ? std::to_string(*m.number) : "set aside";
+  if (m.retry_number) return std::to_string(*m.retry_number) + " (rejected)";
+  return m.number ? std::to_string(*m.number) : "rejected";
 }
 
 std::string body_in(const failed_message& m) {
@@ -252,7 +252,7 @@ void add_commands_for_engine_life(CLI::App& e, command_context& context) {
       e, context, "resume", "Start an engine that was stopped", "sums", "resume the engine", print_started);
   resuming.add_flag("--force", resume.force,
                     "Even if its move was interrupted; it takes over from the copy that may have left");
-  resuming.add_flag("--take-over", resume.take_over, "Make this copy the engine, and fence a newer one or a twin");
+  resuming.add_flag("--take-over", resume.take_over, "Make this copy the engine, and fence every other copy");
   resuming.add_flag("--end-waiting", resume.end_waiting,
                     "Let a running engine go on without the engines and messages that it waits for");
 
@@ -362,14 +362,14 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                              "Example:\n  hanse engine import calculator.engine");
   in.add_option("FILE", i.file, "What `hanse engine export` wrote")->required();
   in.add_option("--passphrase-file", i.passphrase_file, passphrase_file_help);
-  in.add_flag("--take-over", i.takes_over, "Make this copy the engine, and fence a newer one or a twin");
+  in.add_flag("--take-over", i.takes_over, "Make this copy the engine, and fence every other copy");
 
   auto [restore, r] =
       add_command(e, context, "restore", "Replace the data of one engine with that in a backup", engine_restore,
                   "The other engines go on. This one forgets what it has done since the backup.\n\n"
                   "Example:\n  hanse engine restore bank --from /mnt/backup/alice-monday");
   restore.add_option("ENGINE", r.engine, engine_help)->required();
-  restore.add_option("--from", r.file, "The folder that `hanse node backup` wrote")->required();
+  restore.add_option("--from", r.file, "The directory that `hanse node backup` wrote")->required();
 }
 
 } // namespace hanse::app

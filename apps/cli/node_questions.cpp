@@ -276,8 +276,8 @@ void add_send(CLI::App& program, command_context& context) {
       ->required();
   s.add_option("--from", r.from, "A local engine to send from; by default the node itself");
   s.add_option("--key", r.preferences.key, "Messages to a group or domain with the same key go to the same member");
-  auto* reliable = s.add_flag("--reliable", r.reliable, "Reliable causal delivery; waits for the acknowledgement");
-  auto* expect_reply = s.add_flag("--expect-reply", r.expect_reply, "Wait for the reply and print it");
+  auto* reliable = s.add_flag("--reliable", r.reliable, "Reliable causal delivery; waits for the confirmation");
+  auto* expect_reply = s.add_flag("--expect-reply", r.expect_reply, "Wait for the answer and print it");
   s.add_flag("--hedged", r.hedged, "The call is safe to repeat: if a member of a group or domain is late, ask another")
       ->needs(expect_reply)
       ->excludes(reliable);

@@ -186,7 +186,8 @@ void add_object_state_commands(CLI::App& engine, command_context& context) {
   auto [set, o] = add_command(engine, context, "set-states", "Replace the states of objects, or make new objects",
                               set_states, "Example:\n  hanse engine set-states orders orders.jsonl");
   set.add_option("ENGINE", o.engine, engine_help)->required();
-  set.add_option("FILE", o.file, "Lines as `hanse engine states --digests` prints them; - reads them from stdin")
+  set.add_option("FILE", o.file,
+                 "Lines as `hanse engine states --digests` prints them; - reads them from standard input")
       ->required();
   set.add_flag("--force", o.is_forced,
                "Even if objects have changed since their export, or a state of the right type would give way to one of "

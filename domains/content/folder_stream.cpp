@@ -24,7 +24,7 @@ std::size_t folder_record_size(byte_view start) noexcept {
 
 expected<folder_record> decode_folder_record(byte_view wire, std::size_t depth) {
   using type = folder_record::type;
-  const error malformed{errc::bad_value, "the stream of a folder has a record with a wrong kind, name or mode"};
+  const error malformed{errc::bad_value, "the stream of a directory has a record with a wrong kind, name or mode"};
   if (wire.size() != folder_record_size(wire)) return malformed;
   const auto number = [wire](std::size_t at, std::size_t size) {
     std::uint64_t value = 0;
@@ -65,7 +65,7 @@ error tree_too_large() {
 }
 
 error content_is_folder() {
-  return {errc::bad_type, "it is a directory; get it as a folder, or ask for its raw bytes"};
+  return {errc::bad_type, "it is a directory; get it as one, or ask for its raw bytes"};
 }
 
 } // namespace hanse

@@ -1049,7 +1049,7 @@ void turn_machine::hold(turn_input input, const std::string& key, const error& w
 void turn_machine::reject(turn_result result, const error& why) {
   set_aside(result, why);
   if (const auto& m = turn_->input->in.message; m.kind == message_kind::ask)
-    answer_turn(sender_.refusal_for(m, {why.code, "the message was set aside: " + why.detail}, turn_->input->outcome));
+    answer_turn(sender_.refusal_for(m, {why.code, "the message was rejected: " + why.detail}, turn_->input->outcome));
   else
     turn_->result = why.code;
   if (survives(finish_handling())) end_turn();

@@ -62,9 +62,9 @@ TEST_CASE("if a key writes at two places, both blocks and their creator are red"
   REQUIRE(graph.blocks.size() >= 9);
   const auto svg = drawn(graph);
   CHECK(count(svg, "class=\"block bad") == 2);
-  CHECK(count(svg, "(second life)") == 2);
+  CHECK(count(svg, "(fork)") == 2);
   CHECK(count(svg, "class=\"head liar\"") == 1);
-  CHECK(has(svg, "writes at two places")); // not by colour alone
+  CHECK(has(svg, ">forked<")); // not by colour alone
 }
 
 TEST_CASE("the picture needs no other files, and texts of peers are escaped") {

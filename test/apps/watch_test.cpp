@@ -178,7 +178,7 @@ TEST_CASE("hanse top reports members with different states and keys that write a
       {{"domain", "hk1lab"}, {"name", "lab"}, {"role", "member"}, {"members", 3}, {"online", 2}, {"state", "bb"}}};
   const auto text = text_of(draw_top(view, 100, 0, top_section::domains));
   CHECK(has(text, "2 differ"));
-  CHECK(has(text, "1 writes at two places"));
+  CHECK(has(text, "1 forked"));
 }
 
 TEST_CASE("without a terminal, hanse top prints one observation as text or JSON, or an error") {

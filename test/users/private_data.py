@@ -117,7 +117,7 @@ class PrivateData(Lab):
             return ("--socket", node.socket, "send", engine, "--protocol", "file_sender/1.0", "--expect-reply",
                     "--body", json.dumps(["send_file", path, receiver]))
 
-        self.assert_refused("no folder to send from", *send("closed", os.path.abspath("n/node.key")))
+        self.assert_refused("no directory to send from", *send("closed", os.path.abspath("n/node.key")))
         for path in os.path.abspath("n/node.key"), "../n/node.key", "link", "../n/../outbox/report", "/missing":
             self.assert_refused("has no file", *send("sender", path))
         self.assertFalse(os.path.exists("inbox"))

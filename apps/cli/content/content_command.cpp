@@ -237,7 +237,7 @@ void remove_content(command_context& c, const content_remove_request& request) {
   if (!answer && answer.error().detail.starts_with("this node has no record"))
     answer =
         error{errc::not_found, answer.error().detail + "; a file in a directory goes with the directory, and "
-                                                       "a download, a replica or content of release 0.2 needs --force"};
+                                                       "other content, such as a download or a replica, needs --force"};
   if (!answer) return c.fail_to_ask("remove the content", answer.error());
   c.print({{"blocks", answer->blocks}},
           [&] { c.out << "removed " << answer->blocks << " blocks that no other content needs\n"; });
@@ -372,9 +372,9 @@ void add_content_commands(CLI::App& program, command_context& context) {
       "Example:\n  hanse remove urn:eris:…");
   r.add_option("CAPABILITY", unwanted.content, "The capability that hanse put printed: urn:eris:…")->required();
   r.add_option("--domain", unwanted.domain, "The domain that it is in; needed only if the node is in several");
-  r.add_flag(
-      "--force", unwanted.force,
-      "Also remove a download, a replica or a put of release 0.2; the same member's other replicas may lose blocks");
+  r.add_flag("--force", unwanted.force,
+             "Also remove content without a record of a put here, such as a download or a replica; the same member's "
+             "other replicas may lose blocks");
 }
 
 void add_block_commands(CLI::App& program, command_context& context) {

@@ -125,7 +125,7 @@ void add_topic_commands(CLI::App& program, command_context& context) {
   const auto* topic_help = "The topic's identity, or its name";
   add_question<topic_list_request>(t, context, "list", "List the topics that the node knows", "hanse topic list",
                                    "list the topics", print_topics);
-  auto [show, shown] = add_question<topic_show_request>(t, context, "show", "Show a topic: participants, counts, forks",
+  auto [show, shown] = add_question<topic_show_request>(t, context, "show", "Show a topic: its nodes, counts, forks",
                                                         "hanse topic show news", "show the topic", print_topic);
   show.add_option("TOPIC", shown.topic, topic_help)->required();
   auto [keep, kept] =

@@ -106,7 +106,7 @@ void print_member_table(command_context& c, const domain_members_request::reply&
   for (const auto& m : answer.members)
     table.add({to_string(m.id), printable(m.name), std::to_string(m.level), clock_text(m.since_ms),
                m.online ? "yes" : "no", m.online ? "now" : clock_text(m.last_seen_ms.value_or(0)),
-               m.forked ? "its key writes at two places: stop the copy" : ""});
+               m.forked ? "forked, because its key writes at two places: stop the copy" : ""});
   table.print(c.out);
 }
 
@@ -349,7 +349,7 @@ void add_questions(CLI::App& domain, command_context& context) {
                                           "hanse domain status", "ask for domains", print_roles);
   status.add_option("DOMAIN", s.domain, "The domain's identity, or its name");
   about_domain<domain_invite_request>(domain, context, "invite",
-                                      "Print an invitation: the domain's ticket with its secret key", "",
+                                      "Print an invitation: the domain's ticket with its pre-shared key", "",
                                       "make an invitation", print_invitation);
   about_domain<domain_find_request>(domain, context, "find", "Ask other nodes for a domain's advert", "",
                                     "find the domain", print_found_domain);

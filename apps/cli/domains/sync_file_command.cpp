@@ -51,7 +51,7 @@ void add_sync_file_commands(CLI::App& domain, command_context& context) {
       domain, context, "export", "Write a domain's changes to a sync file, for a site without a connection",
       export_sync_file,
       "The file has the members, the values, the events of the topics that this node keeps, and the chosen content. "
-      "Only members can read it.\n\nExample:\n  hanse domain export lab --answers from-ship.news --out to-ship.news");
+      "Only members can read it.\n\nExample:\n  hanse domain export lab --answers from-ship.sync --out to-ship.sync");
   writing.add_option("DOMAIN", o.domain, "The domain's identity, or its name")->required();
   writing.add_option("--out", o.out, "The file to write; never overwritten")->required();
   writing.add_option("--answers", o.answers, "The other site's last file, so that what it has is left out");
@@ -60,7 +60,7 @@ void add_sync_file_commands(CLI::App& domain, command_context& context) {
   auto [reading, file] =
       add_command(domain, context, "import", "Read a sync file with a domain's changes", import_sync_file,
                   "Reading a file twice or late does no harm.\n\n"
-                  "Example:\n  hanse domain import from-ship.news");
+                  "Example:\n  hanse domain import from-ship.sync");
   reading.add_option("FILE", file, "A file that `hanse domain export` has written")->required();
 }
 

@@ -124,7 +124,8 @@ void report_merged(command_context& c, const shard_results& results, const std::
   const bool is_search = first.at("command") == "search";
   auto summary = is_search ? merge_searches(results, out) : merge_comparisons(results, out, lacks);
   if (summary.code() == errc::permission_denied)
-    return c.fail("write the results", {summary.code(), summary.error().detail + "; name another folder with --out"});
+    return c.fail("write the results",
+                  {summary.code(), summary.error().detail + "; name another directory with --out"});
   if (!summary) return c.fail("write the results", summary.error());
   // A failure stands whatever the other shards find, but they may have the evidence that is lacking.
   const bool is_open = !missing.empty() && verdict_in(*summary) < verdict_kind::could_not_run;
@@ -145,7 +146,7 @@ void add_merge_command(CLI::App& sim, command_context& context) {
                                 merge_directories,
                                 "Exit status 1 if a shard has failed or is missing.\n\n"
                                 "Example:\n  hanse sim merge results --junit results.xml");
-  merge.add_option("DIR", o.directories, "The --out of the shards; folders within it count, too")->required();
+  merge.add_option("DIR", o.directories, "The --out of the shards; directories within it count, too")->required();
   merge.add_option("--out", o.out, "The directory for tables, plots and failures; by default the first DIR");
   merge.add_option("--junit", o.junit, "Write the verdict to this file, as JUnit")->type_name("FILE.xml");
 }

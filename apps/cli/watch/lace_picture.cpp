@@ -101,7 +101,7 @@ std::string svg_body(const lace_reply& graph, const layout& l) {
         << column.width << "\" height=\"" << l.height - 16 << "\"/>\n<text class=\"head" << (liar ? " liar" : "")
         << "\" x=\"" << column.middle() << "\" y=\"30\">" << markup_text(column.label) << "</text>\n"
         << "<text class=\"sub" << (liar ? " liar" : "") << "\" x=\"" << column.middle() << "\" y=\"47\">"
-        << (liar                 ? "writes at two places"
+        << (liar                 ? "forked"
             : !creators[i].level ? "no member"
                                  : "level " + std::to_string(*creators[i].level))
         << "</text>\n";
@@ -113,7 +113,7 @@ std::string svg_body(const lace_reply& graph, const layout& l) {
     out << "<g class=\"block " << class_of(graph, b) << "\"><circle cx=\"" << l.at[i].x << "\" cy=\"" << l.at[i].y
         << "\" r=\"" << radius << "\"/><text x=\"" << l.at[i].x << "\" y=\"" << l.at[i].y + 4 << "\">" << b.seq
         << "</text><title>" << markup_text(l.lanes.at(b.creator).label) << ", block " << b.seq
-        << (b.is_fork ? " (second life)" : "") << "\n"
+        << (b.is_fork ? " (fork)" : "") << "\n"
         << markup_text(printable(b.text.empty() ? b.kind : b.text)) << "\n"
         << b.id << "</title></g>\n";
   }

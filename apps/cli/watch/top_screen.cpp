@@ -224,7 +224,7 @@ section domains_of(const json& view, std::size_t width) {
     const auto state = r.states.empty()       ? ""
                        : r.states.size() == 1 ? "agreed"
                                               : std::to_string(r.states.size()) + " differ";
-    const auto note = r.bad > 0 ? std::to_string(r.bad) + " writes at two places" : r.here == 0 ? r.note : "";
+    const auto note = r.bad > 0 ? std::to_string(r.bad) + " forked" : r.here == 0 ? r.note : "";
     if (r.bad > 0) alarms.insert(table.size());
     table.add({r.name, std::to_string(r.members), std::to_string(r.online), std::to_string(r.here),
                std::to_string(r.blocks), std::to_string(r.pending), state, note});
@@ -253,7 +253,7 @@ section topics_of(const json& view, std::size_t width) {
       r.pending += t.value("pending", std::uint64_t{0});
       r.lost += t.value("lost", std::uint64_t{0});
     }
-  text_table table{{"TOPIC", "by", ">nodes", ">events/s", ">delivered/s", ">twice/s", ">pending", ">lost"}};
+  text_table table{{"TOPIC", "dissemination", ">nodes", ">events/s", ">delivered/s", ">twice/s", ">pending", ">lost"}};
   for (const auto& [id, r] : rows)
     table.add({r.name, r.spreads, std::to_string(r.nodes.size()), r.published.rate_text(), r.delivered.rate_text(),
                r.duplicates.rate_text(), std::to_string(r.pending), std::to_string(r.lost)});

@@ -25,7 +25,7 @@ struct content_put_request {
     f("shared", is_shared, "chooses the domain's secret");
     f("lease_ms", lease_ms, "how long to store it; 0 means for ever").range(0, content_lease_max_ms);
     f("replicas", replicas, "by default 0, or 1 at a temporary node").range(0, 64);
-    f("folder", is_folder, "the descriptor gives [the stream of a folder](control.md#folders)");
+    f("folder", is_folder, "the descriptor gives [the stream of a directory](control.md#directories)");
   }
 
   struct progress {
@@ -70,10 +70,10 @@ struct content_put_request {
 };
 
 struct content_get_request {
-  static constexpr request_info info{
-      "content_get", audience::programs,
-      "Fetches content, and writes it to a file descriptor. If you ask for a file but the content is a folder, or the "
-      "reverse, the request writes nothing and fails with `bad_type`."};
+  static constexpr request_info info{"content_get", audience::programs,
+                                     "Fetches content, and writes it to a file descriptor. If you ask for a file but "
+                                     "the content is a directory, or the reverse, the request writes nothing and fails "
+                                     "with `bad_type`."};
   std::string content = {}, domain = {};
   std::uint64_t size_max = content_size_max;
   bool is_kept = false;
@@ -84,10 +84,10 @@ struct content_get_request {
     f("content", content, "the capability").required();
     f("domain", domain, "needed only if the node is in several");
     f("size_max", size_max, "if the content is larger, the request fails with `too_long`").range(0, content_size_max);
-    f("keep", is_kept, "[takes over](content.md#taking-over-content) a file or a folder; this needs no descriptor");
+    f("keep", is_kept, "[takes over](content.md#taking-over-content) a file or a directory; this needs no descriptor");
     f("from", from, "with `keep`, the node tells this member that it now has a copy");
-    f("raw", is_raw, "writes the content as a file, even if it looks like a folder's listing");
-    f("folder", is_folder, "writes [the stream of a folder](control.md#folders)");
+    f("raw", is_raw, "writes the content as a file, even if it looks like a directory's listing");
+    f("folder", is_folder, "writes [the stream of a directory](control.md#directories)");
   }
 
   struct progress {
@@ -125,7 +125,8 @@ struct content_get_request {
       f("bytes", bytes);
       f("blocks_local", blocks_local);
       f("blocks_fetched", blocks_fetched);
-      f("directory", is_directory, "true if the content is a folder, or a file that looks like a folder's listing");
+      f("directory", is_directory,
+        "true if the content is a directory, or a file that looks like a directory's listing");
       f("sources", sources);
     }
   };
@@ -143,7 +144,7 @@ struct freed_blocks {
 
 struct content_remove_request {
   static constexpr request_info info{"content_remove", audience::scripts,
-                                     "Removes a file or a folder that was put at this node, and its replicas."};
+                                     "Removes a file or a directory that was put at this node, and its replicas."};
   std::string content = {}, domain = {};
   bool force = false;
 

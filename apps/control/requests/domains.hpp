@@ -492,7 +492,7 @@ struct domain_export_request {
     f("domain", domain).required();
     f("file", file).required();
     f("answers", answers, "the other site's last file");
-    f("contents", contents, "the capabilities of files and folders to include");
+    f("contents", contents, "the capabilities of files and directories to include");
   }
 
   struct reply {

@@ -348,8 +348,8 @@ struct failed_message {
     f("reason", reason);
     f("source", source);
     f("receiver", receiver);
-    f("number", number, "missing if it was set aside");
-    f("retry_number", retry_number, "of an event that was set aside");
+    f("number", number, "missing if it was rejected");
+    f("retry_number", retry_number, "of an event that was rejected");
     f("protocol", protocol);
     f("in_doubt", in_doubt);
     f("key", key, "of the object that it holds");

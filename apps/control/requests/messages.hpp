@@ -19,8 +19,8 @@ struct given_body {
 
 struct send_request {
   static constexpr request_info info{"send", audience::scripts,
-                                     "Sends a message. With `reliable`, the node waits for the acknowledgement. With "
-                                     "`expect_reply`, it waits for the reply."};
+                                     "Sends a message. With `reliable`, the node waits for the confirmation. With "
+                                     "`expect_reply`, it waits for the answer."};
   std::string destination = {};
   protocol_id protocol = {};
   given_body arguments = {};
@@ -40,7 +40,7 @@ struct send_request {
     f("hedged", hedged,
       "[asks a second member](../guide/routing.md#hedging-calls-that-are-safe-to-repeat) if the first one is late");
     f("expect_reply", expect_reply);
-    f("exact_reply", exact_reply, "adds the reply in MessagePack to the result");
+    f("exact_reply", exact_reply, "adds the answer in MessagePack to the result");
     f("report_failure", report_failure, "sends a progress line before an error");
     f("follow_trace", follow_trace,
       "see [which messages belong to a trace](monitoring.md#which-messages-belong-to-a-trace)");

@@ -100,7 +100,7 @@ struct topic_entry {
     f("invalid", invalid);
     f("pending", pending);
     f("lost", lost);
-    f("forked", forked, "the publishers that have contradicted themselves");
+    f("forked", forked, "the publishers that have forked");
     f("archive", archive, "this node's log of the topic").or_null();
     f("keepers", keepers, "the log replicas, which store the topic's events on disk");
     f("awaited", awaited,

@@ -49,7 +49,7 @@ constexpr const char* login_script =
     R"(trap "" HUP INT TERM PIPE; printf "\n%s\n%s\n" "${3:-127.0.0.1} $made" "$dir"; )"
     R"(read -r begin && "$dir/_bin/start-hanse" cluster host "$dir/$socket" $seconds; )"
     R"([ $? != 126 ] || echo "this host forbids executing programs in ${dir%/*}; )"
-    R"(set TMPDIR for the runner to a folder in which the host allows that" >&2; )"
+    R"(set TMPDIR for the runner to a directory in which the host allows that" >&2; )"
     R"([ $made = old ] || until rm -rf "$dir"; do sleep 1; done)";
 
 /// Runs the shell command $3 under a guard from the folder $1, which the socket $2 keeps alive. The command gets the

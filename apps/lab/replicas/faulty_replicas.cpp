@@ -356,7 +356,7 @@ faulty_replicas::sides faulty_replicas::hearing_sides(sending& s) {
   const auto now = stage_.now_ms();
   const auto late_ms = split->what.late_ms > 0 ? split->what.late_ms : split->what.until_ms - split->at;
   if (s.original.reliable) stage_.clog(s.node, s.to, std::min(std::max(*split->until_ms, now) - now, late_ms));
-  note(to_string(misdeed_kind::twins), s, s.original.reliable ? "held by the split" : "lost in the split");
+  note(to_string(misdeed_kind::twins), s, s.original.reliable ? "held by the partition" : "lost in the partition");
   return 0;
 }
 

@@ -389,7 +389,7 @@ std::string what_a_backup_lacks(const fs::path& backup, const std::optional<erro
   std::error_code ignored;
   std::string text = "The backup lacks:\n";
   if (!fs::exists(backup / content_databases.front(), ignored))
-    text += "  - Stored files, which releases up to 0.9 left out while the node ran. Other members copy their replicas "
+    text += "  - Stored files. Other members copy their replicas "
             "here again. Get and put again what this node had put.\n";
   if (without_bans)
     text += "  - Later bans, because the node's old data cannot be read (" + printable(to_string(*without_bans)) +

@@ -10,8 +10,8 @@ namespace hanse::app {
 
 /// What an operator is told who lets an engine go on from an earlier copy of its data.
 inline constexpr const char* what_may_repeat =
-    "What an engine has done since then is forgotten, also if it has answered. Its timers fire again, and its unsent "
-    "messages are sent again. A message that it handles again may pay or send a second time.";
+    "What an engine has done since then is forgotten, also if it has answered. Its timers fire again, and its "
+    "undelivered messages are sent again. A message that it handles again may pay or send a second time.";
 
 /// Returns the piece with some records of a node's database. The backup notes the node's `config_file`, so that a
 /// restore finds the node's later bans.

@@ -97,15 +97,16 @@ expected<std::string> text_parameter(const std::string& parameters, const std::s
 /// a missing one in the same words, so that a caller learns nothing about other folders.
 expected<fs::path> file_within(const fs::path& folder, const std::string& name) {
   if (folder.empty())
-    return error{errc::permission_denied,
-                 R"(this file_sender has no folder to send from; its operator can name one with the parameter "dir")"};
+    return error{
+        errc::permission_denied,
+        R"(this file_sender has no directory to send from; its operator can name one with the parameter "dir")"};
   std::error_code failed;
   const auto top = fs::canonical(folder, failed);
   const auto file = failed ? fs::path{} : fs::canonical(top / name, failed);
   // A path must also stay inside as it is written. Otherwise "../FOLDER/../back" would show whether FOLDER exists.
   const auto goes_up = [](const fs::path& path) { return std::ranges::count(path, fs::path{".."}) > 0; };
   if (failed || goes_up(name) || goes_up(file.lexically_relative(top)))
-    return error{errc::not_found, "the folder of this file_sender has no file " + name};
+    return error{errc::not_found, "the directory of this file_sender has no file " + name};
   return file;
 }
 

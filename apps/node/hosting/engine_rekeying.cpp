@@ -20,7 +20,7 @@ std::string_view obstacle_in(std::string_view row) {
   using internal::row_kind;
   switch (static_cast<row_kind>(row.front())) {
   case row_kind::unsent:
-    return "unsent messages; let it run until their receivers have them";
+    return "undelivered messages; let it run until their receivers have them";
   case row_kind::dead_letter:
   case row_kind::skipped:
     return "dead letters; see `hanse engine failed`";
@@ -98,7 +98,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
   if (engine.place != engine_place::here) return cannot_run(engine);
   if (!h.records().contains(engine.key_file))
     return error{errc::permission_denied,
-                 "the key file of " + engine.name + " is not in this node's folder of engines"};
+                 "the key file of " + engine.name + " is not in this node's directory of engines"};
   await_fencing(h.node());
   const bool was_running = h.is_running(engine.id);
   if (was_running && engine.type.empty())

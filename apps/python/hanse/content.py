@@ -212,7 +212,7 @@ async def _transfer_folder(link: Link, request: Line, work: Callable[[socket.soc
         except (ConnectionError, EOFError):
             pass  # the node's answer says why it has stopped
         except (OSError, ValueError) as e:
-            return e if isinstance(e, Error) else FileFailed("io_error", f"cannot transfer the folder: {e}")
+            return e if isinstance(e, Error) else FileFailed("io_error", f"cannot transfer the directory: {e}")
         except Error as e:
             return e
         return None
@@ -224,7 +224,7 @@ async def _transfer_folder(link: Link, request: Line, work: Callable[[socket.soc
     try:
         ours, theirs = socket.socketpair()
     except OSError as e:
-        raise FileFailed("io_error", f"cannot transfer the folder: {e}") from e
+        raise FileFailed("io_error", f"cannot transfer the directory: {e}") from e
     with ours, theirs:
         ours.setblocking(True)  # whatever socket.setdefaulttimeout says
         worker = link.loop.run_in_executor(None, run)

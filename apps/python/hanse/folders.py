@@ -168,7 +168,7 @@ def _receive_entries(folder: int, stream: BinaryIO, umask: int) -> dict[bytes, i
             return modes
         name = _read(stream, length)
         if b"/" in name or name in (b"", b".", b"..") or mode > 0o777:
-            raise Error("bad_value", f"the stream of a folder has a wrong name or mode: {name!r}")
+            raise Error("bad_value", f"the stream of a directory has a wrong name or mode: {name!r}")
         if kind == FOLDER:
             os.mkdir(name, mode & ~umask | 0o700, dir_fd=folder)
             with _opened(name, BELOW, folder) as below:

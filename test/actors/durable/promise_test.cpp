@@ -361,7 +361,7 @@ TEST_CASE("an undone turn leaves no child, and a durable child does nothing befo
     return e.note(word);
   });
   w.set_commit_time("a", 50, 50);
-  CHECK(mentions(run(w, "a", "!", reliably), "set aside"));
+  CHECK(mentions(run(w, "a", "!", reliably), "was rejected"));
   w.run_for(1000);
   CHECK(w["a"].local_engines()->size() == 1);
   CHECK(stored_engines(w["a"])->size() == 1);
@@ -380,7 +380,7 @@ TEST_CASE("a large message is tried again like any other, and is set aside witho
     return std::to_string(word.size());
   });
   CHECK(run(w, "a", std::string(1'500'000, 'x'), reliably) == "1500000");
-  CHECK(mentions(run(w, "a", std::string(1'500'000, 'y'), reliably), "set aside"));
+  CHECK(mentions(run(w, "a", std::string(1'500'000, 'y'), reliably), "was rejected"));
   const auto kept = set_aside_messages(w["a"], id_of(w, "a"));
   REQUIRE(kept);
   REQUIRE(kept->size() == 1);

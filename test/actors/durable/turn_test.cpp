@@ -210,7 +210,7 @@ TEST_CASE("a handler that throws leaves no trace, and its reliable message is tr
   CHECK(run(w, "a", "2", reliably) == "12");
   tries = 0;
   const auto refusal = run(w, "a", "!", reliably);
-  CHECK(mentions(refusal, "set aside"));
+  CHECK(mentions(refusal, "was rejected"));
   CHECK(mentions(refusal, "try 5"));
   CHECK(mentions(run(w, "a", "!"), "try 6"));
   CHECK(run(w, "a", "3", reliably) == "123");

@@ -149,7 +149,7 @@ class FaultyProcesses(Case):
 
     def test_a_split_parts_correct_processes(self):
         self.commit({**SPLIT, "until_ms": 3000})
-        self.assertEqual(set(re.findall(r"to (\w+) lost in the split", Path("logs/replica4.log").read_text())), {"replica2", "replica3"})
+        self.assertEqual(set(re.findall(r"to (\w+) lost in the partition", Path("logs/replica4.log").read_text())), {"replica2", "replica3"})
 
     def test_a_process_omits_delays_repeats_changes_and_forgets(self):
         report = self.commit({"way": "omit", "nodes": ["replica2"]}, {"way": "delay", "late_ms": 5}, {"way": "repeat", "late_ms": 5},

@@ -146,7 +146,7 @@ function show_domains(view, chosen, choose, ask_lace) {
     add(right, "h3", {}, "Blocklace, as one node has it");
     box.parts.from = add(right, "div", {class: "choices"});
     box.parts.lace = add(right, "div", {class: "lace", tabindex: 0, role: "group", "aria-label": "Blocklace"});
-    add(right, "p", {class: "note"}, "A lane for each member, newer blocks below. Red: a key that writes at two places. Point at a block to see what it says.");
+    add(right, "p", {class: "note"}, "A lane for each member, newer blocks below. Red: a member that has forked. Point at a block to see what it says.");
     box.parts.two = two;
   }
   const p = box.parts, domain = domains.find(d => d.id === chosen.domain) || domains[0];
@@ -160,11 +160,11 @@ function show_domains(view, chosen, choose, ask_lace) {
   const forked = new Set(inside.flatMap(t => t.d.forked || []));
   set_text(p.about, `${short_id(domain.id)}: ${best ? best.d.members : 0} members, ${best ? best.d.online : 0} online` +
     (best ? `; ${best.d.blocks} blocks; ` + (states.size === 1 ? "watched members agree" : `watched members have ${states.size} states`) : "; no watched node is in it") +
-    (forked.size ? `; ${forked.size} writes at two places` : ""));
+    (forked.size ? `; ${forked.size} forked` : ""));
   show_table(p.members, [{title: "member"}, {title: "level", number: true}, {title: "online"}, {title: "note"}],
     best ? best.d.list.sort((a, b) => a.level - b.level || a.name.localeCompare(b.name, "en", {numeric: true})).map(m => ({key: m.identity, tone: m.forked ? "bad" : "", cells: [m.name || short_id(m.identity), String(m.level),
-      m.online ? "yes" : "no", m.forked ? "its key writes at two places: stop the copy" : ""]})) : [], "no members are known here");
-  show_table(p.nodes, [{title: "node"}, {title: "role"}, {title: "blocks", number: true}, {title: "pending", number: true}, {title: "state"}, {title: "spreads events by"}],
+      m.online ? "yes" : "no", m.forked ? "forked, because its key writes at two places: stop the copy" : ""]})) : [], "no members are known here");
+  show_table(p.nodes, [{title: "node"}, {title: "role"}, {title: "blocks", number: true}, {title: "pending", number: true}, {title: "state"}, {title: "dissemination"}],
     domain.told.map(t => ({key: t.node.socket, cells: [t.node.name, t.d.role + (t.d.introduces ? ", introducer" : ""), String(t.d.blocks), String(t.d.pending),
       (t.d.state || "").slice(0, 8), ((t.d.protocols || {}).dissemination || {}).protocol || ""]})), "");
   const from = inside.find(t => t.index === chosen.node) || best;
@@ -190,7 +190,7 @@ function show_topics(view, graph, chosen, choose) {
     box.parts.choices.style.marginTop = "12px";
   }
   const p = box.parts;
-  show_table(p.table, [{title: "topic"}, {title: "spreads by"}, {title: "nodes", number: true}, {title: "events/s", number: true}, {title: "delivered/s", number: true},
+  show_table(p.table, [{title: "topic"}, {title: "dissemination"}, {title: "nodes", number: true}, {title: "events/s", number: true}, {title: "delivered/s", number: true},
     {title: "twice", number: true}, {title: "repaired", number: true}, {title: "pending", number: true}, {title: "lost", number: true}, {title: "refused", number: true}, {title: "tags"}],
     list.map(t => ({key: t.id, tone: t.told.some(x => x.forked.length) ? "bad" : "", cells: [t.name, t.told.map(x => x.dissemination).find(x => x) || "", String(t.members.size),
       number_text(sum(t.told.map(x => x.published.per_s))), number_text(sum(t.told.map(x => x.delivered.per_s))), String(total(t, "duplicates")), String(total(t, "repaired")),
@@ -205,7 +205,7 @@ function show_topics(view, graph, chosen, choose) {
   set_text(p.about, topic.members.size === 0 ? "Nobody takes part in it."
     : (by.startsWith("plumtree") ? "Solid: links of the spanning tree, events run along them at once. Dotted: links that only announce."
       : `With ${by || "this protocol"} each node sends an event to all of its neighbours at once (solid).`)
-      + (forked.size ? ` ${forked.size} publisher contradicted itself.` : ""));
+      + (forked.size ? ` Publishers that have forked: ${forked.size}.` : ""));
   const members = [...topic.members].sort((a, b) => ((graph.nodes.get(a) || {}).name || a).localeCompare((graph.nodes.get(b) || {}).name || b, "en", {numeric: true}));
   p.net.hidden = members.length === 0;
   if (members.length > 0) draw_topic(p.net, graph, topic.id, members);
