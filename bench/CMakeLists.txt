@@ -45,13 +45,6 @@ foreach(program blocks children content durable overload scheduler topics values
   target_link_libraries(${program} PRIVATE hanse::actors hanse_build_options)
 endforeach()
 
-find_path(HANSE_ASIO_DIR asio/io_context.hpp) # optional, and only built on request: the poller beside Asio's
-if(HANSE_ASIO_DIR)
-  add_executable(socket_waits EXCLUDE_FROM_ALL socket_waits.cpp)
-  target_include_directories(socket_waits SYSTEM PRIVATE ${HANSE_ASIO_DIR})
-  target_link_libraries(socket_waits PRIVATE hanse::actors hanse_build_options)
-endif()
-
 if(HANSE_BUILD_PROGRAM)
   add_subdirectory(protocols)
   hanse_add_plugin(cycles SOURCES cycle_plugin.cpp)

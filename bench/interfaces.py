@@ -20,12 +20,12 @@ from interface_rows import calls, files, processes, topics, values, web
 from interface_rows.rig import Missing, Rig, Row
 
 ROWS = [*calls.ROWS, *web.ROWS, *topics.ROWS, *values.ROWS, *files.ROWS, *processes.ROWS]
-LINE = "{:<20} {:<7} {:>9} {:>9} {:>7} {:>4}  {:<18} {}"
+LINE = "{:<20} {:<7} {:>9} {:>9} {:>7}  {:<18} {}"
 
 
 async def measure(rig: Rig, row: Row) -> dict[str, Any]:
     """Returns the seconds of both sides. The peer goes first, so that it cannot pay for writes that Hanse has left to the kernel."""
-    result: dict[str, Any] = {"row": row.name, "on_the_clock": row.is_on_the_clock, "aim": row.aim, "peer": row.peer}
+    result: dict[str, Any] = {"row": row.name, "on_the_clock": row.is_on_the_clock, "peer": row.peer}
     try:
         result["peer_s"] = await rig.run(row, row.theirs)
     except Missing as missing:
@@ -39,13 +39,13 @@ async def measure(rig: Rig, row: Row) -> dict[str, Any]:
 def show(row: Row, result: dict[str, Any]) -> None:
     peer, ratio = (f"{result['peer_s']:.4f}", f"{result['ratio']:.2f}") if "ratio" in result else ("-", "-")
     about = row.about + (", on the clock" if row.is_on_the_clock else "") + (f" ({result['missing']})" if "missing" in result else "")
-    print(LINE.format(row.name, row.through, f"{result['hanse_s']:.4f}", peer, ratio, row.aim or "", row.peer, about), flush=True)
+    print(LINE.format(row.name, row.through, f"{result['hanse_s']:.4f}", peer, ratio, row.peer, about), flush=True)
 
 
 async def measure_all(options: argparse.Namespace, rows: list[Row]) -> bool:
     """Returns whether each row has given the right results."""
     print(f"seed {options.seed}, scale {options.scale:g}; the last column gives the sizes at scale 1")
-    print(LINE.format("row", "through", "Hanse, s", "peer, s", "ratio", "aim", "peer", "work"))
+    print(LINE.format("row", "through", "Hanse, s", "peer, s", "ratio", "peer", "work"))
     results = []
     with tempfile.TemporaryDirectory(prefix="hanse-", dir=options.directory) as folder:
         async with Rig(options.hanse.resolve(), Path(folder).resolve(), options.scale, options.seed) as rig:
@@ -64,7 +64,7 @@ async def measure_all(options: argparse.Namespace, rows: list[Row]) -> bool:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, epilog="The rows: " + ", ".join(row.name for row in ROWS))
     parser.add_argument("hanse", type=Path, help="the program")
-    parser.add_argument("--only", default="*", metavar="ROW,…", help="names or patterns, such as 'map_*'; 'aims' means the rows with an aim")
+    parser.add_argument("--only", default="*", metavar="ROW,…", help="names or patterns, such as 'map_*'")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the counts, and the sizes of large files")
     parser.add_argument("--seed", type=int, default=1, help="chooses the inputs")
     parser.add_argument("--directory", type=Path, help="where the nodes and files are, which needs 5 GB at scale 1")
@@ -74,7 +74,7 @@ def main() -> None:
         parser.error("--scale must be more than 0")
     chosen: list[Row] = []
     for pattern in options.only.split(","):
-        found = [row for row in ROWS if (row.aim if pattern == "aims" else fnmatch.fnmatchcase(row.name, pattern))]
+        found = [row for row in ROWS if fnmatch.fnmatchcase(row.name, pattern)]
         if not found:
             parser.error(f"no row is called {pattern}; --help lists them")
         chosen += [row for row in found if row not in chosen]

@@ -97,8 +97,8 @@ async def nats_echoes(inputs: Inputs, under_way: int, rig: Rig) -> None:
     await time_echoes(rig, inputs(rig), under_way, echo)
 
 
-def echo_row(name: str, about: str, inputs: Inputs, under_way: int, aim: float | None = None, is_reliable: bool = False) -> Row:
-    return Row(name, "Python", about, partial(our_echoes, inputs, under_way, is_reliable), "nats-py", partial(nats_echoes, inputs, under_way), aim)
+def echo_row(name: str, about: str, inputs: Inputs, under_way: int, is_reliable: bool = False) -> Row:
+    return Row(name, "Python", about, partial(our_echoes, inputs, under_way, is_reliable), "nats-py", partial(nats_echoes, inputs, under_way))
 
 
 async def our_sends(inputs: Inputs, rig: Rig) -> None:
@@ -175,11 +175,11 @@ async def nats_puts(rig: Rig) -> None:
 
 
 ROWS = [
-    echo_row("calls", "20,000 calls of 100 bytes, 64 under way", blobs(20_000, 100), UNDER_WAY, aim=1.0),
+    echo_row("calls", "20,000 calls of 100 bytes, 64 under way", blobs(20_000, 100), UNDER_WAY),
     echo_row("calls_alone", "2,000 calls of 100 bytes, one at a time", blobs(2000, 100), 1),
     echo_row("calls_reliable", "10,000 reliable calls of 100 bytes, 64 under way", blobs(10_000, 100), UNDER_WAY, is_reliable=True),
-    echo_row("calls_large", "100 calls with 900 kB", repeated(100, lambda rig: rig.random.randbytes(900_000)), 1, aim=1.5),
-    echo_row("calls_floats", "40 calls with 100,000 floats", repeated(40, floats), 1, aim=1.5),
+    echo_row("calls_large", "100 calls with 900 kB", repeated(100, lambda rig: rig.random.randbytes(900_000)), 1),
+    echo_row("calls_floats", "40 calls with 100,000 floats", repeated(40, floats), 1),
     echo_row("calls_records", "100 calls with 1,000 dicts", repeated(100, records), 1),
     send_row("sends", "20,000 messages of 100 bytes", blobs(20_000, 100)),
     send_row("sends_large", "500 messages of 64 KiB", blobs(500, 65_536)),

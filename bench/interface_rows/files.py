@@ -129,17 +129,17 @@ async def our_backup(make: Source, times_restore: bool, rig: Rig) -> None:
     await check_copy(source, copy)
 
 
-def floor_row(name: str, through: str, about: str, make: Source, ours: Callable[[Rig], Awaitable[None]], aim: float | None = None) -> Row:
-    return Row(name, through, about, ours, "b2sum and cp", partial(hash_and_copy, make), aim)
+def floor_row(name: str, through: str, about: str, make: Source, ours: Callable[[Rig], Awaitable[None]]) -> Row:
+    return Row(name, through, about, ours, "b2sum and cp", partial(hash_and_copy, make))
 
 
 def put_row(name: str, through: str, about: str, make: Source) -> Row:
     return floor_row(name, through, about, make, partial(our_put, make, through))
 
 
-def get_row(name: str, through: str, about: str, make: Source, aim: float | None = None, is_far: bool = False) -> Row:
+def get_row(name: str, through: str, about: str, make: Source, is_far: bool = False) -> Row:
     return Row(name, through, about, partial(our_get, make, through, is_far), "rsync", partial(far_rsync if is_far else local_rsync, make),
-               aim, is_on_the_clock=is_far)
+               is_on_the_clock=is_far)
 
 
 LARGE, MEDIUM = partial(large_file, 500), partial(large_file, 100)
@@ -150,11 +150,11 @@ ROWS = [
     put_row("put_file_python", "Python", "a file of 100 MB", MEDIUM),
     put_row("put_folder", "shell", "1,000 small files", SOME),
     put_row("put_folder_python", "Python", "1,000 small files", SOME),
-    get_row("get_file", "shell", "a file of 500 MB, at a second node", LARGE, aim=1.5),
+    get_row("get_file", "shell", "a file of 500 MB, at a second node", LARGE),
     get_row("get_file_python", "Python", "a file of 100 MB, at a second node", MEDIUM),
-    get_row("get_folder", "shell", "4,000 small files, at a second node", MANY, aim=2),
+    get_row("get_folder", "shell", "4,000 small files, at a second node", MANY),
     get_row("get_folder_python", "Python", "1,000 small files, at a second node", SOME),
-    get_row("get_folder_far", "shell", "400 small files over 50 ms", partial(small_files, 400), aim=2, is_far=True),
-    floor_row("backup", "shell", "a backup of a running node with 100 MB", MEDIUM, partial(our_backup, MEDIUM, False), aim=3),
+    get_row("get_folder_far", "shell", "400 small files over 50 ms", partial(small_files, 400), is_far=True),
+    floor_row("backup", "shell", "a backup of a running node with 100 MB", MEDIUM, partial(our_backup, MEDIUM, False)),
     floor_row("restore", "shell", "restoring that backup", MEDIUM, partial(our_backup, MEDIUM, True)),
 ]

@@ -42,7 +42,6 @@ class Row:
     ours: Callable[[Rig], Awaitable[None]]
     peer: str
     theirs: Callable[[Rig], Awaitable[None]]
-    aim: float | None = None
     is_on_the_clock: bool = False
 
 

@@ -53,9 +53,9 @@ async def nats_events(count: int, size: int, waits_for_each: bool, rig: Rig) -> 
             check([msgpack.unpackb((await arrived.get()).data)[0] for _ in burst] == burst, "the subscriber has got other events")
 
 
-def event_row(name: str, about: str, count: int, size: int, waits_for_each: bool = False, aim: float | None = None) -> Row:
+def event_row(name: str, about: str, count: int, size: int, waits_for_each: bool = False) -> Row:
     work = count, size, waits_for_each
-    return Row(name, "Python", about, partial(our_events, *work), "nats-py", partial(nats_events, *work), aim)
+    return Row(name, "Python", about, partial(our_events, *work), "nats-py", partial(nats_events, *work))
 
 
 async def our_first_subscriptions(is_far: bool, rig: Rig) -> None:
@@ -166,12 +166,12 @@ async def nats_replay(rig: Rig) -> None:
 
 
 ROWS = [
-    event_row("events", "20,000 events of 100 bytes, published in a loop and received", 20_000, 100, aim=3),
+    event_row("events", "20,000 events of 100 bytes, published in a loop and received", 20_000, 100),
     event_row("events_awaited", "2,000 events of 100 bytes, each awaited", 2000, 100, waits_for_each=True),
     event_row("events_large", "500 events of 32 KiB", 500, 32_768),
     Row("subscribe", "Python", "the first subscriptions to 5 new topics", partial(our_first_subscriptions, False), "nats-py",
         nats_first_subscriptions, is_on_the_clock=True),
-    Row("subscribe_far", "Python", "the same over 50 ms", partial(our_first_subscriptions, True), "two round trips", two_round_trips, 1.0,
+    Row("subscribe_far", "Python", "the same over 50 ms", partial(our_first_subscriptions, True), "two round trips", two_round_trips,
         is_on_the_clock=True),
     Row("log_append", "Python", "20,000 events of 100 bytes to a kept topic", our_append, "JetStream", nats_append),
     Row("log_replay", "Python", "20,000 kept events, at a second node", our_replay, "JetStream", nats_replay),

@@ -104,13 +104,13 @@ async def nats_watch(rig: Rig) -> None:
     check(seen == entries, "the bucket has other values")
 
 
-def write_row(name: str, about: str, count: int, size: int, is_one_by_one: bool = False, aim: float | None = None) -> Row:
+def write_row(name: str, about: str, count: int, size: int, is_one_by_one: bool = False) -> Row:
     work = count, size, is_one_by_one
-    return Row(name, "Python", about, partial(our_writes, *work), "NATS KV", partial(nats_writes, *work), aim)
+    return Row(name, "Python", about, partial(our_writes, *work), "NATS KV", partial(nats_writes, *work))
 
 
 ROWS = [
-    write_row("map_writes", "10,000 writes of 100 bytes, until a second node has them", 10_000, 100, aim=2),
+    write_row("map_writes", "10,000 writes of 100 bytes, until a second node has them", 10_000, 100),
     write_row("map_writes_awaited", "1,000 writes of 100 bytes, each awaited", 1000, 100, is_one_by_one=True),
     write_row("map_writes_large", "500 writes of 16 kB", 500, 16_000),
     Row("map_reads", "Python", "5,000 reads, 64 under way", our_reads, "NATS KV", nats_reads),

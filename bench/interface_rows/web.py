@@ -39,7 +39,7 @@ def texts(count: int, size: int) -> Inputs:
 
 
 def web_row(name: str, about: str, inputs: Inputs, under_way: int) -> Row:
-    return Row(name, "HTTP", about, partial(echoes_over_http, inputs, under_way), "Hanse's Python", partial(our_echoes, inputs, under_way, False), 1.0)
+    return Row(name, "HTTP", about, partial(echoes_over_http, inputs, under_way), "Hanse's Python", partial(our_echoes, inputs, under_way, False))
 
 
 ROWS = [
