@@ -60,7 +60,7 @@ class Sites(Case):
         for start in ("hticket1", "hdomain1", "urn:eris:"):
             if word := re.search(start + r"\w+", said):
                 self.pasted.setdefault(start + "…", word[0])
-        for made in re.findall(r"--out (\S+\.(?:psk|news))", line):
+        for made in re.findall(r"--out (\S+\.(?:psk|sync))", line):
             for other in set(LAPTOPS) - {name}:
                 shutil.copy(Path(name, made), other)
         return said
@@ -92,8 +92,8 @@ class Sites(Case):
         self.assertRegex(self.follow(5, 6, 7, 8), "(?s)we have arrived.*we sail on Monday.*west")
         for name in ("bob", "dave"):
             self.assertEqual(Path(name, "map.txt").read_text(), "north of the river\n")
-        self.assertNotIn(b"Monday", Path("dave/to-camp.news").read_bytes())
-        self.assertIn("0 changes of members and values, 0 events", self.at("carol", "hanse domain import to-camp.news"))
+        self.assertNotIn(b"Monday", Path("dave/to-camp.sync").read_bytes())
+        self.assertIn("0 changes of members and values, 0 events", self.at("carol", "hanse domain import to-camp.sync"))
 
     def test_laptops_share_at_a_camp_by_files_and_then_online(self):
         self.follow_guide("192.168.1.{}/24", "169.254.7.{}/16")
@@ -129,8 +129,8 @@ class Sites(Case):
         self.until(lambda: '"events":0' in self.at("alice", "hanse --json topic show notes").replace(" ", ""))  # once others have it
         self.plug(["alice"], "camp", "10.3.0.{}/24")
         self.at("alice", "hanse topic keep notes --age 30d; hanse pub notes --body '[\"new\"]'")
-        self.enter("alice", "hanse domain export lab --out a.news")
-        self.at("dave", "hanse domain import a.news")
+        self.enter("alice", "hanse domain export lab --out a.sync")
+        self.at("dave", "hanse domain import a.sync")
         self.assertIn("new", self.at("dave", "timeout 60 hanse sub notes --no-wait-for-replicas --history 1000000 --count 1", status=None))
 
     def test_a_file_that_is_cut_short_gives_what_is_sound(self):

@@ -119,7 +119,7 @@ TESTS = {
     "any input on a connection": "a session outlives a pause as long as the middleman's, but not a longer one",
     "the answer to a request": "a request waits for a slow link until it stalls or breaks, and never beyond the longest TTL",
     "the arrival of a reliable message": "a message that takes far longer than its ttl arrives once over a link of 64 kbit/s",
-    "the acknowledgement of a reliable message": "a patient message lives while its link makes progress, and no longer",
+    "the confirmation of a reliable message": "a patient message lives while its link makes progress, and no longer",
     "the arrival of a session's data, of which up to 16 MiB are under way": "small messages get their outcomes while downloads share the line in the other direction",
     "a peer's answer to whether it can forward to an actor that this node has not reached yet": "a first contact with an introduced worker waits behind a download from the hub",
     "the next piece of a message above 960 KiB<!--body_size_max-->": "the pieces of a message wait for the next one while their link makes progress, but not for ever",
