@@ -260,7 +260,8 @@ expected<unit> piece_store::put(const reference& transfer, byte_view payload, co
   const auto number = in.unsigned_integer(message_size_max / piece_size);
   const auto piece = in.blob(piece_size);
   HANSE_CHECK(in.finish());
-  if (!fits_share(room_.size(), 0, 0, (number + 1) * piece_size, room_.is_established(peer)))
+  // Only the pieces count, but on its way to a handler or a program, a message is in memory up to four times.
+  if (number * piece_size + piece.size() > (room_.is_established(peer) ? room_.size() / 5 * 2 : room_.size() / 3))
     return error{errc::too_long, "the receiver's node has too little memory for a message of this size; send it as "
                                  "content, or raise limits.memory_bytes there"};
   const std::lock_guard guard{mutex_};

@@ -44,6 +44,7 @@ control_result control_backend::answer(const expected<json_document>& document, 
   request.input = std::move(input);
   request.is_program = is_program;
   request.connection = std::move(connection);
+  request.memory = memory.get();
   try {
     return found->second.answer(request);
   } catch (const std::exception& e) {

@@ -38,6 +38,7 @@ struct control_request {
   request_input input = {};            ///< empty if the client cannot write to this request
   bool is_program = false;             ///< it has come through the client socket, so it lacks the owner's rights
   std::weak_ptr<void> connection = {}; ///< lives as long as the client's connection, if it has one
+  socket_memory* memory = nullptr;     ///< that of the backend
 
   /// Checks the arguments. Call it when all are read, before anything is done. Error: `bad_value` with every problem.
   expected<unit> check();
@@ -55,7 +56,7 @@ public:
     bool client_may_pause = false; ///< after this command, the client may be silent or not read for any time
   };
   std::map<std::string, command, std::less<>> commands; ///< complete before the first request
-  std::size_t memory_bytes = 0; ///< the node's bound, which limits the lines of clients; 0: none
+  const std::shared_ptr<socket_memory> memory = std::make_shared<socket_memory>();
 
   virtual ~control_backend() = default;
 
@@ -72,8 +73,8 @@ public:
   /// close, and then `stop`.
   virtual void wind_down() {}
 
-  /// Stops the node cleanly: writes its state, closes its links, and returns when everything has ended. Later requests
-  /// get the error `cancelled`. Called once, from the main thread.
+  /// Stops the node cleanly: writes its state, closes its links and sockets, and returns when everything has ended.
+  /// Later requests get the error `cancelled`. Called once, from the main thread.
   virtual void stop() {}
 
   virtual bool has_lost_messages() const { return false; } ///< whether `stop` has, which the node has then logged

@@ -8,6 +8,7 @@ using nlohmann::json;
 constexpr std::chrono::seconds idle_max{60};   // an idle client without channels is disconnected
 constexpr std::chrono::seconds reserve_max{2}; // how long a silent client may hold a place of the reserve
 constexpr std::size_t channel_input_max = 4;   // messages that wait for their request; then the connection waits
+constexpr std::size_t request_copies = 3;      // a command reads its request into a struct, and then makes a message
 
 /// Returns the channel of a message, or 0 if it has none.
 std::uint64_t channel_of(const json& message) {
@@ -24,11 +25,6 @@ bool asks_for_frames(const json& message) {
   return message.size() == 1 && command_in(message) == frames_command;
 }
 
-/// The rest of a node's memory is for its other work.
-std::size_t message_cost_max(const control_backend& backend) {
-  return backend.memory_bytes == 0 ? SIZE_MAX : backend.memory_bytes / 2;
-}
-
 } // namespace
 
 error too_many_clients(const control_service& service) {
@@ -38,13 +34,13 @@ error too_many_clients(const control_service& service) {
 
 control_connection::control_connection(unique_fd socket, control_service& service)
     : service_(service),
-      messages_(std::move(socket), message_reader{request_depth_max, message_cost_max(service.backend)}, &service.stop),
-      outbox_(messages_.socket(), service.stop) {}
+      messages_(std::move(socket), message_reader{request_depth_max, service.backend.memory.get()}, &service.stop),
+      outbox_(messages_.socket(), service.stop, service.backend.memory->in_transit) {}
 
 expected<unit> control_connection::serve(bool is_in_reserve) {
   bool has_delivered = false;
   HANSE_CHECK(service_.loop->start([this, &has_delivered, wake = service_.loop->waker()] {
-    outbox_.deliver();
+    if (const auto sent = outbox_.deliver(); sent.code() == errc::queue_full) lack_of_memory_ = sent.error();
     has_delivered = true;
     wake();
   }));
@@ -59,12 +55,16 @@ expected<unit> control_connection::serve(bool is_in_reserve) {
   lock.unlock();
   outbox_.close();
   while (!has_delivered) service_.loop->pause();
+  if (lack_of_memory_ != errc::none) return lack_of_memory_;
   return ok();
 }
 
 void control_connection::answer_all() {
-  const auto input = [this](steady_time deadline) -> expected<json> {
+  memory_share::hold taken; // see channel::taken
+  const auto input = [this, &taken](steady_time deadline) -> expected<json> {
+    taken = {};
     HANSE_TRY(auto next, messages_.read(deadline));
+    taken = std::move(next.memory);
     return std::move(next.message);
   };
   bool has_channels = false;
@@ -75,10 +75,11 @@ void control_connection::answer_all() {
       switch_to_frames();
     } else if (number == 0) {
       if (!answer_in_order(*std::move(next), input)) return;
+      taken = {};
     } else if (!next->message.contains("command")) {
-      pass_to_channel(number, std::move(next->message));
+      pass_to_channel(number, *std::move(next));
     } else if (const auto opened = open_channel(number, *std::move(next)); !opened) {
-      if (!outbox_.add(reply_message(opened.error(), number))) return;
+      if (!reply(opened.error(), number)) return;
     }
   }
 }
@@ -92,17 +93,26 @@ void control_connection::answer_one() {
   if (!next) return;
   if (channel_of(next->message) == 0 && (!answer_in_order(*std::move(next), {}) || !read(steady_now() + reserve_max)))
     return;
-  outbox_.add(reply_message(too_many_clients(service_)));
+  reply(too_many_clients(service_));
 }
 
 expected<received_message> control_connection::read(steady_time deadline) {
   auto next = messages_.read(deadline);
-  if (!next && next.error() == errc::too_long) outbox_.add(reply_message(next.error()));
+  if (next.code() == errc::queue_full) lack_of_memory_ = next.error();
+  if (next.code() == errc::too_long || next.code() == errc::queue_full) reply(next.error());
   return next;
 }
 
+/// Returns false if the client gets no more messages.
+bool control_connection::reply(control_result result, std::uint64_t number) {
+  auto encoded = outbox_.encode(reply_message(std::move(result), number));
+  if (const auto admitted = service_.backend.memory->admit_reply(encoded.size()); !admitted)
+    encoded = outbox_.encode(reply_message(admitted.error(), number));
+  return outbox_.add(std::move(encoded));
+}
+
 void control_connection::switch_to_frames() {
-  outbox_.add(reply_message(json::object()));
+  reply(json::object());
   outbox_.use_frames();
   messages_.use_frames();
 }
@@ -121,18 +131,24 @@ bool control_connection::prepare_for(const json& request) {
 control_result control_connection::answer(received_message request, std::function<bool(json)> progress,
                                           request_input input) {
   if (request.flaw != errc::none) return request.flaw;
+  if (const auto cost = request.memory.size(); cost != 0) {
+    HANSE_TRY(request.memory, service_.backend.memory->take(request_copies * cost));
+  }
   return service_.backend.answer(json_document::of(std::move(request.message)), request.file.get(), std::move(progress),
                                  service_.for_programs, std::move(input), alive_);
 }
 
 bool control_connection::answer_in_order(received_message request, request_input input) {
-  const auto progress = [this](json note) { return outbox_.add(progress_message(std::move(note))); };
+  const auto progress = [this](json note) { return outbox_.add(outbox_.encode(progress_message(std::move(note)))); };
   bool is_connected = true;
-  const auto run = [&] { is_connected = outbox_.add(reply_message(answer(std::move(request), progress, input))); };
+  const auto run = [&] {
+    auto result = answer(std::move(request), progress, input); // the request ends here, before its reply waits
+    is_connected = reply(std::move(result));
+  };
   if (!prepare_for(request.message))
     run();
   else if (const auto ran = run_blocking(run); !ran)
-    return outbox_.add(reply_message(ran.error()));
+    return reply(ran.error());
   return is_connected;
 }
 
@@ -165,24 +181,24 @@ expected<unit> control_connection::open_channel(std::uint64_t number, received_m
 
 void control_connection::run_channel(std::uint64_t number, channel& c, received_message request) {
   const auto progress = [&](json note) {
-    if (!outbox_.add(progress_message(std::move(note), number))) return false;
+    if (!outbox_.add(outbox_.encode(progress_message(std::move(note), number)))) return false;
     const std::lock_guard lock{mutex_};
     return c.cancelled == errc::none;
   };
   const auto input = [&](steady_time deadline) { return take_input(c, deadline); };
-  auto reply = answer(std::move(request), progress, input);
+  auto result = answer(std::move(request), progress, input);
   {
     const std::lock_guard lock{mutex_}; // before the last message, after which the client may use the number again
     channels_.erase(number);
     --service_.channels;
     input_taken_.notify_all();
   }
-  outbox_.add(reply_message(std::move(reply), number));
+  reply(std::move(result), number);
 }
 
 /// Messages for a request that has ended are dropped. The client gets that request's last message.
-void control_connection::pass_to_channel(std::uint64_t number, json message) {
-  const bool cancels = message.contains("cancel");
+void control_connection::pass_to_channel(std::uint64_t number, received_message received) {
+  const bool cancels = received.message.contains("cancel");
   std::unique_lock lock{mutex_};
   auto found = channels_.end();
   input_taken_.wait(lock, [&] {
@@ -191,20 +207,23 @@ void control_connection::pass_to_channel(std::uint64_t number, json message) {
   });
   if (found == channels_.end()) return;
   auto& c = found->second;
-  message.erase("channel");
+  received.message.erase("channel");
+  received.file = {};
   if (cancels)
     c.cancelled = {errc::cancelled, "the client has cancelled the request"};
   else
-    c.input.push_back(std::move(message));
+    c.input.push_back(std::move(received));
   c.changed.notify_all();
 }
 
 expected<json> control_connection::take_input(channel& c, steady_time deadline) {
   std::unique_lock lock{mutex_};
+  c.taken = {};
   const auto has_news = [&] { return !c.input.empty() || c.cancelled != errc::none; };
   if (!c.changed.wait(lock, has_news, deadline)) return errc::timed_out;
   if (c.input.empty()) return c.cancelled;
-  auto message = std::move(c.input.front());
+  auto message = std::move(c.input.front().message);
+  c.taken = std::move(c.input.front().memory);
   c.input.pop_front();
   input_taken_.notify_all();
   return message;

@@ -33,33 +33,36 @@ public:
 
   /// Answers requests until the client disconnects or the service stops. Then it cancels the requests under way, and
   /// waits for them. A client in the reserve gets one plain request answered, which must come at once.
-  /// Error: `table_full` if it cannot begin.
+  /// Errors: `table_full` if it cannot begin; `queue_full` if the client was disconnected for lack of memory.
   expected<unit> serve(bool is_in_reserve);
 
 private:
   /// A request that runs beside others. `mutex_` guards it.
   struct channel {
     task_condition changed;
-    std::deque<nlohmann::json> input; ///< messages that the request has not taken yet
-    error cancelled;                  ///< why the request should end, if it should
+    std::deque<received_message> input; ///< messages that the request has not taken yet
+    error cancelled;                    ///< why the request should end, if it should
+    memory_share::hold taken;           ///< of the last input, on which the request works until it asks for more
   };
 
   void answer_all();
   void answer_one();
   expected<received_message> read(steady_time deadline);
+  bool reply(control_result result, std::uint64_t number = 0);
   void switch_to_frames();
   bool prepare_for(const nlohmann::json& request);
   control_result answer(received_message request, std::function<bool(nlohmann::json)> progress, request_input input);
   bool answer_in_order(received_message request, request_input input);
   expected<unit> open_channel(std::uint64_t number, received_message request);
   void run_channel(std::uint64_t number, channel& c, received_message request);
-  void pass_to_channel(std::uint64_t number, nlohmann::json message);
+  void pass_to_channel(std::uint64_t number, received_message message);
   expected<nlohmann::json> take_input(channel& c, steady_time deadline);
 
   control_service& service_;
   message_channel messages_;
   message_outbox outbox_;
   bool may_idle_ = false;
+  error lack_of_memory_; ///< why the client was disconnected, if that was the reason
   const std::shared_ptr<void> alive_ = std::make_shared<unit>(); ///< see control_request::connection
   std::mutex mutex_;                                             ///< guards the members below
   std::map<std::uint64_t, channel> channels_;

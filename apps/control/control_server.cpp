@@ -22,6 +22,7 @@ expected<std::unique_ptr<control_server>> control_server::start(const std::files
                                                                 control_backend& backend, bool for_programs,
                                                                 std::size_t clients_max) {
   HANSE_TRY(auto loop, fiber_loop::create());
+  clients_max = std::min(clients_max, backend.memory->clients_max);
   std::unique_ptr<control_server> server{new control_server{backend, for_programs, clients_max, std::move(loop)}};
   HANSE_TRY(server->listener_, listen_local(socket));
   server->paths_.push_back(socket);

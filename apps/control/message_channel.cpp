@@ -17,7 +17,7 @@ expected<received_message> message_channel::read(steady_time deadline) {
   while (true) {
     HANSE_TRY(auto next, reader_.next());
     if (next) return *std::move(next);
-    HANSE_CHECK(await_socket(socket_.get(), POLLIN, stop_, deadline));
+    HANSE_CHECK(reader_.await_input(socket_.get(), stop_, deadline));
     HANSE_CHECK(reader_.receive(socket_.get()));
   }
 }

@@ -17,7 +17,7 @@ public:
 
   void use_frames() noexcept { reader_.encoding = message_encoding::frames; }
 
-  /// Errors: `too_long`, `timed_out`, `link_closed`, `cancelled`, `io_error`.
+  /// Errors: `too_long`, `queue_full`, `timed_out`, `link_closed`, `cancelled`, `io_error`.
   expected<received_message> read(steady_time deadline);
 
   /// Also sends `file`, an open descriptor, unless it is -1. Errors: those of `read`.

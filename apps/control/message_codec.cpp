@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cmath>
 #include <cstring>
+#include <poll.h>
 #include <sys/socket.h>
 
 #define MSGPACK_NO_BOOST // nothing of Boost is used; version 4 of the header includes it otherwise
@@ -22,8 +23,8 @@ using nlohmann::json;
 namespace {
 
 constexpr std::size_t frame_length_size = 4;
-constexpr std::size_t receive_size = 256 << 10; ///< more than a local socket holds, so one call empties it
-constexpr std::size_t files_ahead_max = 4;      ///< a client that sends several with one message loses the earlier ones
+constexpr std::size_t receive_size_max = 256 << 10; ///< more than a local socket holds, so one call empties it
+constexpr std::size_t files_ahead_max = 4; ///< a client that sends several with one message loses the earlier ones
 constexpr std::size_t frame_cost_max = 512 << 20; ///< what the longest line can cost, too
 
 error too_many_values() {
@@ -40,6 +41,16 @@ void pack_text(msgpack_writer& out, std::string_view text) {
   out.raw(as_byte_view({packed.data(), packed.size()}));
 }
 
+/// Leaves capacity behind a large value. Otherwise, the next key would make the buffer grow, and copy that value.
+void pack_binary(msgpack_writer& out, byte_view data) {
+  if (data.size() > small_message_bytes) {
+    auto buffer = std::move(out).take();
+    if (buffer.size() + data.size() > buffer.capacity()) buffer.reserve(2 * buffer.size() + data.size() + 1024);
+    out = msgpack_writer::appending_to(std::move(buffer));
+  }
+  out.blob(data);
+}
+
 void pack_value(msgpack_writer& out, const json& value) {
   switch (value.type()) {
   case json::value_t::boolean:
@@ -53,7 +64,7 @@ void pack_value(msgpack_writer& out, const json& value) {
   case json::value_t::string:
     return pack_text(out, value.get_ref<const std::string&>());
   case json::value_t::binary:
-    return out.blob(std::as_bytes(std::span{value.get_binary()}));
+    return pack_binary(out, std::as_bytes(std::span{value.get_binary()}));
   case json::value_t::array:
     out.array(value.size());
     for (const auto& item : value.get_ref<const json::array_t&>()) pack_value(out, item);
@@ -77,6 +88,8 @@ public:
 
   json root;
   error failure = {errc::bad_value, "not valid MessagePack, or it has an extension type"};
+
+  std::size_t budget() const noexcept { return budget_; }
 
   bool visit_nil() { return add(nullptr); }
   bool visit_boolean(bool value) { return add(value); }
@@ -194,37 +207,59 @@ bytes pack_message(const json& message) {
   return std::move(writer).take();
 }
 
-expected<json> unpack_message(byte_view packed, std::size_t depth_max, std::size_t cost_max) {
+expected<json> unpack_message(byte_view packed, std::size_t depth_max, std::size_t cost_max, std::size_t* cost) {
   message_builder builder{depth_max, cost_max};
   std::size_t end = 0;
   if (!msgpack::parse(reinterpret_cast<const char*>(packed.data()), packed.size(), end, builder) ||
       end != packed.size())
     return builder.failure;
+  if (cost) *cost = cost_max - builder.budget();
   return std::move(builder.root);
 }
 
-message_reader::message_reader(std::size_t depth_max, std::size_t cost_max)
-    : depth_max_(depth_max), cost_max_(cost_max) {}
+message_reader::message_reader(std::size_t depth_max, socket_memory* memory)
+    : depth_max_(depth_max), cost_max_(memory ? memory->message_cost_max : SIZE_MAX),
+      receive_size_(cost_max_ == SIZE_MAX ? receive_size_max : small_message_bytes),
+      share_(memory ? &memory->in_transit : nullptr) {
+  if (share_) held_ = memory_share::hold{*share_};
+  move_to_buffer(receive_size_);
+}
 
-/// A frame gets a buffer of its own size, so that it is not moved as it grows.
-void message_reader::make_room() {
+void message_reader::move_to_buffer(std::size_t capacity) {
   const auto kept = unread();
-  const auto needed = frame_size_ != 0 ? frame_size_ : kept.size() + 1;
-  if (needed > capacity_) {
-    capacity_ = std::max({receive_size, frame_size_, frame_size_ == 0 ? 2 * capacity_ : 0});
-    std::unique_ptr<char[]> larger{new char[capacity_]};
-    std::ranges::copy(kept, larger.get());
-    buffer_ = std::move(larger);
-  } else if (begin_ != 0) {
-    std::memmove(buffer_.get(), kept.data(), kept.size());
-  }
+  auto other = std::make_unique_for_overwrite<char[]>(capacity);
+  std::ranges::copy(kept, other.get());
+  buffer_ = std::move(other);
+  capacity_ = capacity;
   begin_ = 0;
   end_ = kept.size();
 }
 
+/// A frame gets a buffer of its own size, so that it is not moved as it grows.
+expected<unit> message_reader::make_room() {
+  const auto kept = unread();
+  if (std::max(frame_size_, kept.size() + 1) > capacity_) {
+    const auto larger = frame_size_ != 0 ? frame_size_ : 2 * capacity_;
+    HANSE_CHECK(held_.add_when_possible(larger - capacity_));
+    held_since_ = steady_now();
+    move_to_buffer(larger);
+  } else if (begin_ != 0) {
+    std::memmove(buffer_.get(), kept.data(), kept.size());
+    begin_ = 0;
+    end_ = kept.size();
+  }
+  return ok();
+}
+
+expected<unit> message_reader::await_input(int socket, const stop_event* stop, steady_time deadline) const {
+  if (held_.size() == 0) return await_socket(socket, POLLIN, stop, deadline);
+  return held_.await_client(socket, POLLIN, stop, held_since_, deadline);
+}
+
 expected<bool> message_reader::receive(int socket) {
-  make_room();
-  bytes_with_file into{buffer_.get() + end_, capacity_ - end_};
+  HANSE_CHECK(make_room());
+  // What follows a long line must fit a small buffer again.
+  bytes_with_file into{buffer_.get() + end_, std::min(capacity_ - end_, std::max(frame_size_, receive_size_))};
   const auto n = ::recvmsg(socket, &into.message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT); // the kernel closes further files
   if (n < 0 && (errno == EAGAIN || errno == EINTR)) return false;
   if (n < 0) return socket_failure();
@@ -252,12 +287,14 @@ expected<std::optional<received_message>> message_reader::next_line() {
   if (scanned_ > size_max) return error{errc::too_long, "a line over " + std::to_string(size_max) + " bytes"};
   if (end == std::string_view::npos) return std::optional<received_message>{};
   const auto line = unread().substr(0, end);
-  if (cost_max_ != SIZE_MAX && parsing_cost(line) > cost_max_) return too_many_values();
+  const auto cost = cost_max_ != SIZE_MAX ? parsing_cost(line) : 0;
+  if (cost > cost_max_) return too_many_values();
+  if (cost > small_message_bytes) HANSE_CHECK(held_.add_when_possible(0));
   auto parsed = parse_json_strictly(line, depth_max_);
-  if (parsed) return std::optional{consume(end + 1, {*std::move(parsed)})};
+  if (parsed) return std::optional{consume(end + 1, cost, {*std::move(parsed)})};
   auto lenient = parse_json(line, depth_max_); // finds the channel of a line that has a key twice
   return std::optional{
-      consume(end + 1, {lenient ? *std::move(lenient) : json(json::value_t::discarded), parsed.error()})};
+      consume(end + 1, cost, {lenient ? *std::move(lenient) : json(json::value_t::discarded), parsed.error()})};
 }
 
 expected<std::optional<received_message>> message_reader::next_frame() {
@@ -268,23 +305,30 @@ expected<std::optional<received_message>> message_reader::next_frame() {
     return error{errc::too_long, "a frame over " + std::to_string(size_max) + " bytes"};
   frame_size_ = frame_length_size + size;
   if (unread().size() < frame_size_) return std::optional<received_message>{};
-  auto parsed = unpack_message(as_byte_view(unread().substr(frame_length_size, size)), depth_max_,
-                               std::min(frame_cost_max, cost_max_ - size));
-  if (parsed) return std::optional{consume(frame_size_, {*std::move(parsed)})};
+  const auto packed = as_byte_view(unread().substr(frame_length_size, size));
+  std::size_t cost = 0;
+  // Only parsing shows what a frame costs, so the first try is for a small one, which need not wait.
+  auto parsed = unpack_message(packed, depth_max_, cost_max_ != SIZE_MAX ? small_message_bytes : frame_cost_max, &cost);
+  if (parsed.code() == errc::too_long && cost_max_ != SIZE_MAX) {
+    HANSE_CHECK(held_.add_when_possible(0));
+    parsed = unpack_message(packed, depth_max_, std::min(frame_cost_max, cost_max_ - size), &cost);
+  }
+  if (parsed) return std::optional{consume(frame_size_, cost, {*std::move(parsed)})};
   if (parsed.code() == errc::too_long) return parsed.error();
   return std::optional{
-      consume(frame_size_, {json(json::value_t::discarded), {errc::bad_value, parsed.error().detail}})};
+      consume(frame_size_, 0, {json(json::value_t::discarded), {errc::bad_value, parsed.error().detail}})};
 }
 
-received_message message_reader::consume(std::size_t size, received_message parsed) {
+received_message message_reader::consume(std::size_t size, std::size_t cost, received_message parsed) {
   begin_ += size;
   consumed_ += size;
   scanned_ = frame_size_ = 0;
   while (!files_.empty() && files_.begin()->first < consumed_)
     parsed.file = std::move(files_.extract(files_.begin()).mapped());
-  if (begin_ == end_ && capacity_ > receive_size) { // an idle client holds little memory
-    buffer_.reset();
-    capacity_ = begin_ = end_ = 0;
+  if (share_ && cost > small_message_bytes) parsed.memory = memory_share::hold{*share_, cost};
+  if (capacity_ > receive_size_ && unread().size() <= receive_size_) { // an idle client holds little memory
+    move_to_buffer(receive_size_);
+    held_.remove(held_.size());
   }
   return parsed;
 }

@@ -118,7 +118,7 @@ expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
     node_->services().log(log_level::warning, "setting_outdated", {{"reason", note}});
   HANSE_TRY(parts_, node_->parts());
   if (probe_) HANSE_CHECK(probe_->after_start(*node_));
-  memory_bytes = config_.limits.memory_bytes;
+  memory->fit_into(config_.limits.memory_bytes);
   if (!simulate) HANSE_CHECK(open_sockets());
   if (const auto bound = config_.limits.memory_bytes; !simulate && bound != 0) {
     node_->services().log(log_level::info, "memory_bound", {{"bytes", std::to_string(bound)}});

@@ -38,7 +38,7 @@ bool is_event_protocol(const protocol_id& p) {
 }
 
 expected<post> post_maker::make(const identity& source, const std::string& to, const std::string& protocol,
-                                given_body arguments) {
+                                given_body arguments, socket_memory* memory) {
   if (to.empty() || to != to_text_) {
     const auto parsed = identity::parse(to);
     if (!parsed) return error{parsed.code(), "the receiver is no identity: " + to_string(parsed.error())};
@@ -53,10 +53,24 @@ expected<post> post_maker::make(const identity& source, const std::string& to, c
   }
   HANSE_TRY(auto body,
             body_of(std::move(arguments), is_event_protocol(protocol_) ? event_content_max : message_size_max));
-  auto p = note_to(source, to_, protocol_, shared_bytes{std::move(body)});
+  const bool counts = memory && body.size() > body_size_max; // the router's queues bound the others
+  HANSE_TRY(auto shared, counts ? memory->count_body(std::move(body)) : shared_bytes{std::move(body)});
+  auto p = note_to(source, to_, protocol_, std::move(shared));
   if (is_node_protocol(protocol_) && !asks_for_description(p.message))
     return error{errc::permission_denied, protocol_.name + " is spoken between nodes only"};
   return p;
+}
+
+void count_answers(std::vector<answer>& answers, socket_memory& memory) {
+  constexpr std::size_t uncounted_max = 512; // a fault would take as much
+  for (auto& a : answers) {
+    if (!memory.is_bounded() || a.body.size() <= uncounted_max) continue;
+    auto counted = memory.count_body(to_bytes(a.body.view()));
+    a.body = counted ? *std::move(counted) : shared_bytes{};
+    if (counted || a.fault) continue;
+    a.fault = fault_of({errc::in_doubt, "the request was handled, but its answer is lost: " + counted.error().detail});
+    a.fault->outcome = request_outcome::in_doubt;
+  }
 }
 
 byte_view arguments_for_program(const envelope& call) {

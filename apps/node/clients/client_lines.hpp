@@ -4,7 +4,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/control/requests/programs.hpp"
-#include "hanse/control/tasks/tasks.hpp"
+#include "hanse/control/socket_memory.hpp"
 
 #include <caf/scoped_actor.hpp>
 
@@ -65,14 +65,19 @@ std::optional<byte_view> request_to_sign(const envelope& call);
 /// point of the curve, which costs more than the rest of a call.
 class post_maker {
 public:
-  /// Returns a one-way message. Errors: `permission_denied`, `bad_value`, and those of body_of.
-  expected<post> make(const identity& source, const std::string& to, const std::string& protocol, given_body arguments);
+  /// Returns a one-way message. One that will travel in pieces counts against `memory`, unless that is null.
+  /// Errors: `permission_denied`, `bad_value`, `queue_full`, and those of body_of.
+  expected<post> make(const identity& source, const std::string& to, const std::string& protocol, given_body arguments,
+                      socket_memory* memory = nullptr);
 
 private:
   std::string to_text_, protocol_text_;
   identity to_;
   protocol_id protocol_;
 };
+
+/// Counts the answers to a program's calls until they are written. An answer that does not fit becomes a fault.
+void count_answers(std::vector<answer>& answers, socket_memory& memory);
 
 /// Whether a call of this protocol is for a topic, which takes a large event in a way of its own.
 bool is_event_protocol(const protocol_id& p);

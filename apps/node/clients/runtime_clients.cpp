@@ -70,6 +70,13 @@ public:
     line.handler_rules = handlers_with_rules(entry.access.get());
     line.takes_begun = line.takes_idempotency_keys = line.takes_traces = true;
     line.calls_max = client_own_calls_max;
+    answers_ = internal::make_sink(
+        core_.system, [actor = actor_, memory = program_.memory->shared_from_this()](caf::message& content) {
+          if (!content.match_elements<std::vector<answer>>()) return;
+          auto& answers = content.get_mutable_as<std::vector<answer>>(0);
+          count_answers(answers, *memory);
+          compat::anon_send(actor, std::move(answers));
+        });
     sender_ = std::make_shared<ordered_sender>(core_, [actor = actor_](std::uint64_t id, const error& why) {
       auto fault = fault_of(why);
       fault.outcome = request_outcome::unhandled; // at most its pieces have left
@@ -194,7 +201,7 @@ private:
 
   expected<post> make_post(call_of_program& call) {
     const auto id = call.id;
-    HANSE_TRY(auto p, maker_.make(id_, call.to, call.protocol, std::move(call.arguments)));
+    HANSE_TRY(auto p, maker_.make(id_, call.to, call.protocol, std::move(call.arguments), program_.memory));
     p.message.ttl_ms =
         call.timeout_ms >= 1 ? static_cast<std::uint32_t>(std::min<double>(call.timeout_ms, ttl_max_ms)) : 1;
     p.reliable = call.reliable;
@@ -203,7 +210,7 @@ private:
     if (id != 0) {
       p.message.kind = message_kind::ask;
       p.token = id;
-      p.reply_to = caf::actor_cast<caf::strong_actor_ptr>(actor_);
+      p.reply_to = answers_;
     }
     if (const auto& key = call.idempotency_key) {
       if (!key->is_number_unsigned() || *key == 0 || key->get<std::uint64_t>() > wire_number_max)
@@ -227,6 +234,7 @@ private:
   const bool is_lasting_; ///< the program's next run can have the same identity
   const std::shared_ptr<program_calls> calls_;
   client_actor actor_;
+  caf::strong_actor_ptr answers_; ///< passes them to `actor_`, whose mailbox has no bound
   std::shared_ptr<ordered_sender> sender_;
   post_maker maker_;
   std::atomic<bool> is_announced_ = false;

@@ -323,10 +323,14 @@ expected<topic_events_request::reply> topic_events(const node_parts& n, program_
   if (r.runs && !r.msgpack) return error{errc::bad_value, R"(msgpack: expected true, because "runs" is true)"};
   HANSE_TRY(const auto subscription, context.is_program ? of_programs.find(r.subscription, n.node->services().now_ms())
                                                         : expected<topic_subscription>{r.subscription});
+  HANSE_CHECK(context.memory->in_transit.await_capacity()); // meanwhile the events stay in the topic's bounded queues
   auto found = n.topics->fetch(subscription, r.count, r.wait_ms);
   if (context.is_program && found.code() == errc::not_found) // the node has ended it
     of_programs.close(*n.topics, r.subscription);
   HANSE_TRY(const auto fetched, std::move(found));
+  // Subscribers share the bodies of events. So a reply waits here, before it makes its copies, and is not refused
+  // later.
+  if (!fetched.events.empty()) HANSE_CHECK(context.memory->in_transit.await_capacity());
   fetched_items items{r, *n.node->core()};
   for (const auto& e : fetched.events) items.add(e);
   return topic_events_request::reply{items.take(), fetched.missed};
