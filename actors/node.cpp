@@ -191,6 +191,17 @@ void node_core::own(const caf::strong_actor_ptr& actor) const {
   owned_.push_back(caf::actor_cast<caf::weak_actor_ptr>(actor));
 }
 
+void node_core::add_user(std::shared_ptr<void> user) {
+  std::lock_guard guard{mutex_};
+  users_.push_back(std::move(user));
+}
+
+void node_core::release_users() {
+  std::unique_lock guard{mutex_};
+  const auto all = std::exchange(users_, {});
+  guard.unlock(); // their destructors use the node
+}
+
 void node_core::end_owned() {
   if (durable) durable->close_all();
   if (proxies) proxies->close();
@@ -363,6 +374,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   *router = core->router; // before its first message
   std::unique_ptr<node> result{new node{core}};
   (void)until_node_exists.release();
+  result->settings_ = {options.data_dir, options.listen, options.limits};
   result->parts_ = std::move(parts);
   result->parts_->own(transports);
   core->catalog = std::make_shared<internal::engine_catalog>();
@@ -411,7 +423,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   compat::anon_send(core->router, start_notices(self, std::move(known)));
   HANSE_CHECK(result->parts_->start(*result));
   if (!options.lan.empty() && !core->services->is_simulated()) {
-    HANSE_TRY(result->beacon_, internal::start_lan_beacon(core, options.lan, listening));
+    HANSE_TRY(auto beacon, internal::start_lan_beacon(core, options.lan, listening));
+    result->keep_until_stop(std::move(beacon));
   }
   (void)unless_started.release();
   return result;
@@ -419,6 +432,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
 
 node::~node() {
   stop();
+  core_->release_users(); // those that have come after the stop
   if (parts_) parts_->release();
 }
 
@@ -429,7 +443,7 @@ bool node::stop() {
     core_->end_owned();
     return true;
   }
-  beacon_.reset();
+  core_->release_users();
   parts_->stop_topics();
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->router));
   core_->end_owned(); // also those that the router does not know of
@@ -440,6 +454,10 @@ bool node::stop() {
   core_->services->counters.metrics().withdraw();
   if (const auto& threads = core_->services->threads()) threads->stop();
   return !core_->services->has_lost_at_stop();
+}
+
+void node::keep_until_stop(std::shared_ptr<void> user) {
+  core_->add_user(std::move(user));
 }
 
 const identity& node::id() const noexcept {

@@ -507,6 +507,13 @@ inline constexpr bool is_durable_v =
     !takes_v<Interface, State, engine_context, Args...> && takes_v<Interface, State, durable_parts, Args...>;
 } // namespace internal
 
+/// The options of a running node that its operators need to know.
+struct node_settings {
+  std::string data_dir;
+  std::vector<std::string> listen;
+  limit_settings limits;
+};
+
 /// A running node. It owns its engines, links, domains, topics and content, and stops them in the right order.
 /// Thread-safe. The functions below wait for answers, so actors must not call them, except `remote`, `id` and `system`,
 /// which never wait. An engine uses its engine_context.
@@ -529,6 +536,10 @@ public:
   caf::actor_system& system() const noexcept { return internal::system_of(*core_); }
   node_services& services() const noexcept;
   const node_advert& advert() const noexcept;
+  const node_settings& settings() const noexcept { return settings_; }
+
+  /// Keeps an object that uses this node. `stop` releases it first, while the node still works.
+  void keep_until_stop(std::shared_ptr<void> user);
 
   /// The addresses that other nodes dial, as text to copy and paste.
   std::string ticket() const;
@@ -686,7 +697,7 @@ private:
   std::shared_ptr<node_core> core_;
   std::shared_ptr<internal::part_owner> parts_;
   bool stopped_ = false;
-  std::shared_ptr<void> beacon_;
+  node_settings settings_;
 };
 
 #undef HANSE_REFUSE_MISTAKES_

@@ -36,16 +36,27 @@ add_library(hanse::test ALIAS hanse_test)
 set_target_properties(hanse_test PROPERTIES EXPORT_NAME test)
 target_link_libraries(hanse_test INTERFACE hanse::sim)
 
+# The local sockets and the commands behind them, for the program and for nodes inside other programs.
+file(GLOB folders LIST_DIRECTORIES true text control node/*)
+list(FILTER folders EXCLUDE REGEX "/node/(engines|life|mirror|[^/]*\\.[a-z]+)$")
+hanse_layer(control
+  FOLDERS ${folders}
+  USES hanse::actors
+  USES_PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json> $<BUILD_INTERFACE:msgpackc-cxx>) # only headers
+target_sources(hanse_control PRIVATE node/control_socket.cpp node/runtime_backend.cpp)
+target_compile_definitions(hanse_control PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
+
 if(NOT HANSE_BUILD_PROGRAM)
   return()
 endif()
 
-# Everything of the program but the node behind it. It does not use CAF.
-set(folders text control node/config node/backup node/mirror cli)
+# The command line, the mirror and the laboratory. Their sources do not use CAF.
+set(folders node/mirror cli)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_layer(app
   FOLDERS ${folders} ${lab_PROGRAM}
-  USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
+  USES hanse::sim_core $<LINK_ONLY:hanse::sim> $<LINK_ONLY:hanse::control> hanse::crypto hanse::protocols hanse::transport hanse::domains
+       nlohmann_json::nlohmann_json
   USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads ${CMAKE_DL_LIBS} $<BUILD_INTERFACE:msgpackc-cxx>)
 target_include_directories(hanse_app SYSTEM PRIVATE ${libpq_INCLUDE_DIRS}) # node/mirror/postgres.cpp loads the library
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}" HANSE_CAF_VERSION="${CAF_VERSION}"
@@ -81,10 +92,9 @@ hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/cli/watch/dashboard
 
 # The node behind the program and its own engines, on CAF. These are objects and not an archive: hanse_app calls back into
 # them (start_node), and archives that need each other depend on the linker's order.
-set(folders node lab/agent lab/simulation)
+set(folders node/engines node/life lab/agent lab/simulation)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_sources(runtime_sources ${folders})
-list(FILTER runtime_sources EXCLUDE REGEX "/apps/node/(config|backup|mirror)/")
 add_library(hanse_runtime OBJECT ${runtime_sources} start_node.cpp)
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)

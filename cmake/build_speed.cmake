@@ -81,7 +81,7 @@ function(hanse_compile_quickly)
     get_target_property(type ${target} TYPE)
     get_target_property(libraries ${target} LINK_LIBRARIES)
     # With more files in a unit, an edit takes longer. With fewer, a full build does.
-    if("${type};${libraries};" MATCHES "^MODULE_LIBRARY|;(CAF::core|hanse::(actors|sim|test)|hanse_runtime);")
+    if("${type};${libraries};" MATCHES "^MODULE_LIBRARY|;(CAF::core|hanse::(actors|control|sim|test)|hanse_runtime);")
       set(headers actors)
       set(files_in_unit 20)
     elseif(target STREQUAL hanse_app)
@@ -109,7 +109,7 @@ endfunction()
 function(hanse_choose_optimisation name)
   if(name MATCHES "^(${HANSE_QUICK_LIBRARIES})$")
     hanse_compile_quickly(hanse_${name})
-  elseif(name MATCHES "^(app|runtime)$") # little of a node's work passes them, and small code is quicker to compile
+  elseif(name MATCHES "^(control|app|runtime)$") # little of a node's work passes them, and small code is quicker to compile
     target_compile_options(hanse_${name} PRIVATE $<$<CONFIG:Release>:-Os>)
   elseif(HANSE_QUICK_BUILD)
     # The linker keeps the first copy of an inline function. So optimised layers go before a program's own code, whose

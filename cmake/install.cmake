@@ -3,7 +3,7 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-set(HANSE_INSTALLED_LAYERS crypto protocols transport domains sim actors test)
+set(HANSE_INSTALLED_LAYERS crypto protocols transport domains sim actors control test)
 set(HANSE_CMAKE_DIR ${CMAKE_INSTALL_LIBDIR}/cmake/hanse)
 
 # The CAF that scripts/bootstrap builds exists only in the checkout, so its two libraries are installed with the
@@ -153,6 +153,7 @@ if(HANSE_TYPE_ID_START)
 endif()
 hanse_pkgconfig(actors ABOUT "CAF actors; needs CAF's headers and libraries, name their place yourself"
   REQUIRES hanse-transport hanse-domains REQUIRES_PRIVATE sqlite3 CFLAGS "${hanse_caf_cflags}" LIBS -lcaf_core)
+hanse_pkgconfig(control ABOUT "the control socket for a node inside a program" REQUIRES hanse-actors)
 hanse_pkgconfig(sim ABOUT "the simulator" REQUIRES hanse-actors hanse-sim_core)
 hanse_pkgconfig(test ABOUT "the test kit for engines, which is part of the simulator" REQUIRES hanse-sim)
 

@@ -88,7 +88,7 @@ function(hanse_layer name)
   target_link_libraries(hanse_${name} PUBLIC ${arg_USES} PRIVATE ${arg_USES_PRIVATE}
                                       $<BUILD_INTERFACE:hanse_build_options>)
   target_compile_features(hanse_${name} PUBLIC cxx_std_23)
-  if(NOT name MATCHES "^(actors|sim)$")
+  if(NOT name MATCHES "^(actors|sim|control)$")
     set_target_properties(hanse_${name} PROPERTIES HANSE_WITHOUT_CAF ON)
   endif()
   if(name MATCHES "^(protocols|transport|actors)$")

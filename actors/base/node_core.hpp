@@ -146,10 +146,14 @@ struct node_core : std::enable_shared_from_this<node_core> {
   void own(const caf::strong_actor_ptr& actor) const;
   void end_owned();
 
+  void add_user(std::shared_ptr<void> user); ///< see node::keep_until_stop
+  void release_users();
+
 private:
   mutable std::mutex mutex_;
   mutable std::unordered_map<identity, caf::weak_actor_ptr> locals_;
   mutable std::set<identity> passing_;
+  std::vector<std::shared_ptr<void>> users_;
   mutable std::map<identity, member_list> member_lists_; ///< by domain
   mutable std::atomic<std::uint64_t> member_changes_ = 0;
   mutable std::map<identity, std::vector<identity>> hosts_; ///< of the engines that topics list as publishers

@@ -1,5 +1,5 @@
 // hanse node: creates a node's directory, runs the node, asks it and stops it. start_node (node_runtime.hpp) makes the
-// node itself; this file handles its files, signals and control socket.
+// node itself; this file handles its files and signals.
 #include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/base/node_limits.hpp"
 #include "hanse/cli/engine_command.hpp"
@@ -7,7 +7,6 @@
 #include "hanse/cli/passphrase.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
-#include "hanse/control/control_server.hpp"
 #include "hanse/control/descriptor_limit.hpp"
 #include "hanse/control/engine_move.hpp"
 #include "hanse/control/requests/catalogue.hpp"
@@ -190,18 +189,14 @@ expected<bool> run_node(command_context& c, const node_config& config) {
               if (failure.code == errc::none) failure = e;
               end.set();
             }));
-  auto server = control_server::start(config.control.socket, *backend);
-  const auto status = server ? ask(*backend, status_request{}) : server.error();
+  const auto status = ask(*backend, status_request{});
   if (status) {
     announce(c, *status);
     run_until_stopped(c, *backend, signals, end);
     signals.unblock();
     if (!c.json && takes_output(STDOUT_FILENO)) c.out << "stopping; Ctrl-C again stops at once" << std::endl;
-    backend->wind_down();
-    (*server)->stop();
   }
   backend->stop();
-  if (server) *server = nullptr; // before the backend, which a request may still use
   if (!status) return status.error();
   std::lock_guard lock{mutex};
   if (failure.code != errc::none) return failure;

@@ -69,10 +69,6 @@ public:
   control_result answer(const expected<json_document>& document, int file, std::function<bool(nlohmann::json)> progress,
                         bool is_program = false, request_input input = {}, std::weak_ptr<void> connection = {});
 
-  /// Lets the engines of programs finish their reliable calls, and delivers their answers. Call it before their sockets
-  /// close, and then `stop`.
-  virtual void wind_down() {}
-
   /// Stops the node cleanly: writes its state, closes its links and sockets, and returns when everything has ended.
   /// Later requests get the error `cancelled`. Called once, from the main thread.
   virtual void stop() {}

@@ -24,6 +24,10 @@ if(with_cli11)
   target_link_libraries(group_chat PRIVATE CLI11::CLI11)
 endif()
 
+add_executable(operated_node operated_node.cpp)
+target_link_libraries(operated_node PRIVATE hanse::control hanse_build_options)
+hanse_compile_quickly(operated_node)
+
 foreach(example seat_sales replicas bank transactions raft)
   add_executable(${example} ${example}.cpp)
   target_link_libraries(${example} PRIVATE hanse::test hanse_build_options)

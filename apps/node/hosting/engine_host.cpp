@@ -2,21 +2,15 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
-#include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/config/access_config.hpp"
-#include "hanse/node/engines/interfaces.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse::app {
 
 engine_host::engine_host(std::filesystem::path directory, const engine_key_files& keys)
-    : keys_(keys), types_(hanse::engines::builtin()), records_(std::move(directory), keys.copies()) {}
-
-expected<unit> engine_host::add_plugins() {
-  return add_plugin_engines(types_);
-}
+    : keys_(keys), records_(std::move(directory), keys.copies()) {}
 
 expected<unit> engine_host::open(hanse::node& n) {
   node_ = &n;

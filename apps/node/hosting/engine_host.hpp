@@ -25,9 +25,6 @@ public:
   /// `keys` must outlive the object.
   engine_host(std::filesystem::path directory, const engine_key_files& keys);
 
-  /// Adds the engine types of the plug-ins to the program's own. Errors: those of add_plugin_engines.
-  expected<unit> add_plugins();
-
   /// Reads the records. The functions below need this call, and run the engines on `n`. Errors: those of
   /// engine_folder::open.
   expected<unit> open(hanse::node& n);
@@ -54,6 +51,7 @@ public:
 
   hanse::node& node() const noexcept { return *node_; }
   const engine_key_files& keys() const noexcept { return keys_; }
+  engine_registry& types() noexcept { return types_; }
   engine_folder& records() noexcept { return records_; }
   engine_transfers<engine_data_reader>& exports() noexcept { return exports_; }
   engine_transfers<engine_data_writer>& imports() noexcept { return imports_; }

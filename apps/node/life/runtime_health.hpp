@@ -1,8 +1,8 @@
 // Serves metrics, from CAF's registry and the node's findings, and health checks over HTTP.
 #pragma once
 
+#include "hanse/node/commands/recent_findings.hpp"
 #include "hanse/node/life/node_life.hpp"
-#include "hanse/node/life/recent_findings.hpp"
 #include "hanse/node/mirror/mirror_status.hpp"
 
 #include <caf/fwd.hpp>

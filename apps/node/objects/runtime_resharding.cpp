@@ -16,7 +16,7 @@ expected<std::vector<identity>> sharing_engines(const node_parts& n, const std::
   std::vector<identity> engines;
   for (const auto& name : names) {
     if (is_identity_text(name) || name.find('/') != name.npos) {
-      HANSE_TRY(engines.emplace_back(), resolve(n, name));
+      HANSE_TRY(engines.emplace_back(), app::resolve(n, name));
       continue;
     }
     const auto local = local_engine(*n.node, name);

@@ -5,6 +5,7 @@
 #include "hanse/node/life/node_runtime.hpp"
 
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/control_server.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/requests/lab.hpp"
 #include "hanse/control/requests/nodes.hpp"
@@ -57,6 +58,13 @@ public:
     serve(&fake_node::inject);
     serve(&fake_node::shutdown);
   }
+
+  expected<unit> open() {
+    HANSE_TRY(server_, control_server::start(config_.control.socket, *this));
+    return ok();
+  }
+
+  void stop() override { server_.reset(); }
 
 private:
   struct engine {
@@ -288,6 +296,7 @@ private:
   std::map<std::string, engine> engines_;    ///< by name; guarded by mutex_, as all below
   std::map<std::string, std::string> peers_; ///< control socket by identity
   std::map<std::string, std::uint64_t> drops_;
+  std::unique_ptr<control_server> server_;
 };
 
 } // namespace
@@ -298,8 +307,9 @@ expected<std::unique_ptr<control_backend>> start_node(const node_config& config,
     if (e.type == "unknown") return error{errc::not_found, "no engine type is called \"unknown\""};
   if (config.control.has_agent) // a fake node has no adverts or messages to testify to
     HANSE_CHECK(replace_file(testimony_file(node_directory(config)), ""));
-  return std::unique_ptr<control_backend>{
-      std::make_unique<fake_node>(config, secrets.key.identity(), std::move(on_end))};
+  auto fake = std::make_unique<fake_node>(config, secrets.key->identity(), std::move(on_end));
+  HANSE_CHECK(fake->open());
+  return std::unique_ptr<control_backend>{std::move(fake)};
 }
 
 void prepare_simulations() {}

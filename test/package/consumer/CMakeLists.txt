@@ -1,7 +1,7 @@
 # A project that knows Hanse only by find_package. It builds against the tree that `cmake --install` made.
 cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
-find_package(hanse 0.3 REQUIRED COMPONENTS crypto protocols transport domains sim actors)
+find_package(hanse 0.3 REQUIRED COMPONENTS crypto protocols transport domains sim actors control)
 
 add_library(with_node OBJECT consumer.cpp)
 set_target_properties(with_node PROPERTIES POSITION_INDEPENDENT_CODE ON)

@@ -1,4 +1,4 @@
-#include "hanse/node/life/recent_findings.hpp"
+#include "hanse/node/commands/recent_findings.hpp"
 
 #include "hanse/control/requests/nodes.hpp"
 
