@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
+#include "hanse/actors/domains/internal/expelled_nodes.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/actors/domains/internal/value_batch.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -80,15 +81,20 @@ expected<unit> node_domains::publish(const signed_domain_advert& advert) {
 }
 
 expected<unit> node_domains::expel(const identity& domain, const identity& member, bool erases_content) {
-  return ask<unit>(*core_, actor_, expel_atom_v, domain, member, erases_content);
+  HANSE_CHECK(ask<unit>(*core_, actor_, expel_atom_v, domain, member, erases_content));
+  return internal::set_expelled(*core_, member, true);
 }
 
 expected<unit> node_domains::promote(const identity& domain, const identity& member, member_level level) {
-  return ask<unit>(*core_, actor_, promote_atom_v, domain, member, std::uint8_t{level});
+  const auto before = core_->services->expelled->covers(member, {}) ? report(domain) : errc::not_found;
+  HANSE_CHECK(ask<unit>(*core_, actor_, promote_atom_v, domain, member, std::uint8_t{level}));
+  const bool readmits = before && std::ranges::contains(before->expelled, member);
+  return readmits ? internal::set_expelled(*core_, member, false) : ok();
 }
 
 expected<unit> node_domains::replace(const identity& domain, const identity& member, const identity& successor) {
-  return ask<unit>(*core_, actor_, expel_atom_v, domain, member, successor);
+  HANSE_CHECK(ask<unit>(*core_, actor_, expel_atom_v, domain, member, successor));
+  return internal::set_expelled(*core_, member, true);
 }
 
 expected<unit> node_domains::put(const identity& domain, std::string key, bytes value) {

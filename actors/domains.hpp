@@ -38,6 +38,9 @@ public:
 
   /// These functions do the same as those of domain_node. Where that is not ready and says `in_doubt`, all functions
   /// of this class wait for up to 3 s. If they then fail with `timed_out`, nothing has happened.
+  ///
+  /// After `expel` and `replace`, the rules of this node's engines no longer admit the member by its identity, until
+  /// `promote` readmits it or node::add adds it.
   expected<unit> leave(const identity& domain);
   expected<unit> publish(const signed_domain_advert& advert);
   expected<unit> expel(const identity& domain, const identity& member, bool erases_content = false);

@@ -11,6 +11,7 @@
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/caf_private/internal/type_registration.hpp"
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
+#include "hanse/actors/domains/internal/expelled_nodes.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/engine/bodies/capability_type.hpp"
 #include "hanse/actors/engine/bodies/handler_lookup.hpp"
@@ -311,6 +312,9 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
                                              !changes.empty(), core->services->random());
   core->services->set_incarnation(incarnation);
   HANSE_TRY(auto age, internal::restore_age(*core, last.version, version, !changes.empty()));
+  core->catalog = std::make_shared<internal::engine_catalog>();
+  HANSE_CHECK(internal::load_name_bindings(*core));
+  HANSE_CHECK(internal::load_expelled_nodes(*core));
   for (const auto table : router_tables) {
     if (table == advert_table) continue;
     HANSE_TRY(auto more, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{table}));
@@ -377,7 +381,6 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   result->settings_ = {options.data_dir, options.listen, options.limits};
   result->parts_ = std::move(parts);
   result->parts_->own(transports);
-  core->catalog = std::make_shared<internal::engine_catalog>();
   HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes, false));
   if (core->sessions) core->sessions->set_link_timeout(link_timeout_ms);
   if (loaded) loaded->add_node(core);
@@ -488,7 +491,19 @@ expected<identity> internal::add_peer(const node_core& core, std::string_view ti
 }
 
 expected<identity> node::add(std::string_view ticket) {
-  return internal::add_peer(*core_, ticket, false);
+  std::string given{ticket};
+  if (const auto known = identity::parse(ticket)) {
+    HANSE_TRY(const auto adverts, ask<std::vector<bytes>>(*core_, core_->router, get_advert_atom_v, *known));
+    if (adverts.empty())
+      return error{errc::not_found,
+                   "no node " + to_short_string(*known) +
+                       " has been connected to this one; give the ticket that `hanse node status` prints there"};
+    HANSE_TRY(const auto advert, decode_node_advert(adverts.front()));
+    given = to_ticket(advert);
+  }
+  HANSE_TRY(const auto peer, internal::add_peer(*core_, given, false));
+  HANSE_CHECK(internal::set_expelled(*core_, peer, false));
+  return peer;
 }
 
 expected<unit> node::forget(const identity& peer) {

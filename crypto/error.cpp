@@ -1,6 +1,8 @@
 // The names of the error codes. They are looked up by number, because a peer may send a number that the enum lacks.
 #include "hanse/crypto/error.hpp"
 
+#include "hanse/crypto/text.hpp"
+
 #include <algorithm>
 #include <array>
 
@@ -43,7 +45,7 @@ bool is_known_errc(std::uint8_t number) noexcept {
 
 std::string to_string(const error& e) {
   std::string text{to_string(e.code)};
-  if (!e.detail.empty()) text.append(": ").append(e.detail);
+  if (!e.detail.empty()) text.append(": ").append(without_invitations(e.detail));
   return text;
 }
 

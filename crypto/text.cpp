@@ -48,6 +48,17 @@ std::string without_spaces(std::string_view text) {
   return result;
 }
 
+std::string without_invitations(std::string text) {
+  constexpr std::string_view alphanumeric = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+  for (const std::string_view prefix : {"hinvite1", "HINVITE1"})
+    for (auto at = text.find(prefix); at != text.npos; at = text.find(prefix, at)) {
+      at += prefix.size();
+      if (const auto end = std::min(text.find_first_not_of(alphanumeric, at), text.size()); end > at)
+        text.replace(at, end - at, "…");
+    }
+  return text;
+}
+
 std::string expand_home(const std::string& path) {
   if (!path.starts_with('~')) return path;
   const auto end = std::min(path.find('/'), path.size());

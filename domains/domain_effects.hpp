@@ -12,9 +12,12 @@
 namespace hanse {
 
 inline constexpr std::string_view domain_role_table = "domain-role";
+inline constexpr std::string_view domain_key_table = "domain-key-history"; ///< see domain_node_keys.cpp
+inline constexpr std::string_view expelled_table = "expelled";             ///< the host's list of whom it has expelled
 
 /// The tables that `domain_write` writes to. A restart reads all of them back.
-inline constexpr std::array<std::string_view, 3> domain_tables{"domain", domain_role_table, lace_table};
+inline constexpr std::array<std::string_view, 4> domain_tables{"domain", domain_role_table, lace_table,
+                                                               domain_key_table};
 
 /// The protocol that carries a body.
 enum class domain_channel : std::uint8_t {
@@ -89,6 +92,9 @@ struct domain_event {
   error why;
 };
 
+/// The event that says that `domain_node::keys` has a new key, which `node` has made or passed on.
+inline constexpr std::string_view keys_rotated_event = "psk_rotated";
+
 using domain_effect = std::variant<domain_message, domain_write, peer_reach, domain_view, domain_change,
                                    domain_role_changed, domain_found, domain_archive, domain_event>;
 using domain_effects = std::vector<domain_effect>;
@@ -117,10 +123,12 @@ struct domain_report : membership_status {
   identity heir = {};                      ///< the latest domain of this node that has inherited from this one
   /// The members that were expelled together with their content, whose replicas end.
   std::vector<identity> erased_members = {};
-  std::vector<identity> departed_voluntarily = {}; ///< those of `departed` that have withdrawn themselves
-  time_ms founded_ms = 0;                          ///< when the history that this node knows begins; 0: unknown
-  bool has_key = false;                            ///< this node has a pre-shared key of the domain
-  bool awaits_history = false;                     ///< see domain_node::check_history
+  std::vector<identity> departed_voluntarily = {};    ///< those of `departed` that have withdrawn themselves
+  time_ms founded_ms = 0;                             ///< when the history that this node knows begins; 0: unknown
+  bool has_key = false;                               ///< this node has a pre-shared key of the domain
+  bool awaits_history = false;                        ///< see domain_node::check_history
+  bool has_ended_key = false;                         ///< a member was expelled since this node has got its key
+  std::vector<identity> introducers_without_key = {}; ///< that have not confirmed this node's rotated key
 
   /// Whether that history began recently, and long after the advert was signed. An introducer that has lost its disk
   /// starts such a history.

@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::uint64_t domain_message_version = 1;
 constexpr std::uint64_t lattice_kind = 1;
+constexpr std::uint64_t keys_kind = 2;
 
 } // namespace
 
@@ -27,6 +28,24 @@ expected<lattice_body> decode_lattice_body(byte_view wire) {
   internal::read_values(in, l.domain, internal::field(l.body, body_size_max));
   HANSE_CHECK(in.finish());
   return l;
+}
+
+bytes encode(const keys_body& k) {
+  return internal::encode_array(keys_kind, domain_message_version, k.domain, k.generation, k.expelled, k.sealed_keys,
+                                k.wants_answer);
+}
+
+expected<keys_body> decode_keys_body(byte_view wire) {
+  constexpr std::size_t expelled_max = body_size_max / identity::size_bytes;
+  msgpack_reader in{wire};
+  in.array_exactly(7);
+  if (in.unsigned_integer() != keys_kind) in.fail(errc::bad_type);
+  if (in.unsigned_integer() != domain_message_version) in.fail(errc::bad_version);
+  keys_body k;
+  internal::read_values(in, k.domain, k.generation, internal::list_of(k.expelled, expelled_max),
+                        internal::field(k.sealed_keys, body_size_max), k.wants_answer);
+  HANSE_CHECK(in.finish());
+  return k;
 }
 
 const protocol_id& protocol_of_channel(domain_channel which) {

@@ -31,6 +31,21 @@ bytes encode(const lattice_body& body);
 /// Errors: those of msgpack_reader, `bad_type` (kind), `bad_version`.
 expected<lattice_body> decode_lattice_body(byte_view wire);
 
+/// [2, 1, domain, generation, [identity, …], bin, bool]: the pre-shared keys of a member that may admit, for another
+/// one. Nodes of 0.10 refuse it. See domain_node_keys.cpp.
+struct keys_body {
+  identity domain;
+  std::uint64_t generation = 0;
+  std::vector<identity> expelled = {}; ///< before the newest key was made
+  bytes sealed_keys = {};              ///< the text of a key file, which only the receiver can open
+  bool wants_answer = false;
+};
+
+bytes encode(const keys_body& body);
+
+/// Errors: those of decode_lattice_body.
+expected<keys_body> decode_keys_body(byte_view wire);
+
 /// The protocol that carries the bodies of a channel of domain_node between nodes.
 const protocol_id& protocol_of_channel(domain_channel which);
 

@@ -1,5 +1,6 @@
 // domain_node: entering and leaving domains, operator commands, restarts. Input from other nodes is handled in
-// domain_node_receive.cpp; reports and searches are in domain_node_report.cpp, overlays in domain_node_overlay.cpp.
+// domain_node_receive.cpp; reports and searches are in domain_node_report.cpp, overlays in domain_node_overlay.cpp, and
+// pre-shared keys in domain_node_keys.cpp.
 #include "hanse/domains/domain_node.hpp"
 
 #include "hanse/domains/membership/internal/domain_entry.hpp"
@@ -57,16 +58,6 @@ expected<unit> check_form(const signed_domain_advert* known, const domain_config
     return ok();
   return error{errc::bad_config, "the domain has the form blocklace/2, and cannot return to an earlier one; create "
                                  "this version with --protocol membership=blocklace/2"};
-}
-
-/// Gives an entry new keys. A member also keeps its oldest key, as an expired one, for the same reason as `rotate`.
-void replace_keys(auto& e, psk_list keys) {
-  if (e.role == domain_role::member && !e.keys.empty() && !keys.empty() && keys.size() < psk_count_max) {
-    const auto& oldest = e.keys.back().text;
-    if (std::ranges::none_of(keys, [&oldest](const pre_shared_key& key) { return equal(key.text, oldest); }))
-      keys.push_back({oldest, time_ms{0}});
-  }
-  e.keys = std::move(keys);
 }
 
 /// The text fits into the refusal of a join.
@@ -139,8 +130,9 @@ expected<unit> domain_node::restore(std::string_view table, byte_view key, byte_
   if (table == domain_table) return adverts_.restore(key, value);
   if (key.size() < identity::size_bytes) return error{errc::bad_value, "key"};
   HANSE_TRY(const auto domain, identity::decode(key.first(identity::size_bytes)));
-  if (table != domain_role_table && table != lace_table) return error{errc::not_found, "table"};
+  if (!std::ranges::contains(domain_tables, table)) return error{errc::not_found, "table"};
   auto* e = &make_entry(domain);
+  if (table == domain_key_table) return restore_key_history(*e, value);
   if (table == lace_table) {
     HANSE_CHECK(open_membership(*e, false));
     return e->membership->restore(key, value);
@@ -199,15 +191,21 @@ bool domain_node::has_history(const entry& e) const {
   const auto* lattice = e.lattice();
   const auto* advert = adverts_.find(e.domain);
   if (lattice == nullptr || advert == nullptr) return true;
-  const auto was_admitted = [advert](const identity& member) { return !introduces(advert->value, member); };
+  const auto is_newcomer = [advert](const identity& member) { return !introduces(advert->value, member); };
   return lattice->lace().graph().creators() > 1 || lattice->has_forked(self_) || !lattice->expelled().empty() ||
-         !lattice->departed().empty() || std::ranges::any_of(lattice->member_ids(), was_admitted);
+         !lattice->departed().empty() || std::ranges::any_of(lattice->member_ids(), is_newcomer);
 }
 
 void domain_node::set_role(entry& e, domain_role role, error why, domain_effects& out) {
   e.role = role;
   e.why = why;
   if (!e.is_active()) end_overlay(e);
+  if (role == domain_role::outside) {
+    if (e.history.generation != 0 || e.history.expelled)
+      out.push_back(domain_write{domain_key_table, {{to_bytes(e.domain.wire()), std::nullopt}}, {}, 0});
+    e.history = {};
+    e.rotates_at.reset();
+  }
   release_if_left(adverts_, e);
   const auto names_it = [&](const auto& old) {
     const auto* advert = adverts_.find(old.first);
@@ -243,15 +241,6 @@ void domain_node::start(time_ms now, domain_effects& out) {
       if (auto asked = ask_in(*e, false, now, out); !asked) set_role(*e, domain_role::outside, asked.error(), out);
     }
   }
-}
-
-expected<unit> domain_node::set_keys(const identity& domain, psk_list keys, const std::string& moved_file) {
-  auto* e = find_entry(domain);
-  if (!e) return errc::not_found;
-  replace_keys(*e, std::move(keys));
-  if (!moved_file.empty()) e->key_file = moved_file;
-  if (e->is_active()) serve(*e);
-  return ok();
 }
 
 // --- in ---
@@ -307,7 +296,10 @@ void domain_node::serve(entry& e) {
   // This node serves even if the advert does not name it as an introducer. That costs nothing, and nodes with an older
   // advert may still ask it.
   // A node without the key of a domain that has just become private must not go on admitting by the open version.
-  if (introducer_.serve({*advert, e.keys, level}).code() == errc::bad_config) introducer_.stop(e.domain);
+  introduced_domain served{*advert, e.keys, level, [this, &e](const identity& node) { return was_admitted(e, node); }};
+  if (e.rotates_at)
+    for (auto& key : served.keys) key.valid_until = 0;
+  if (introducer_.serve(std::move(served)).code() == errc::bad_config) introducer_.stop(e.domain);
 }
 
 /// Writes a newer advert into the lattice, if this node published it or is an introducer.
@@ -324,7 +316,9 @@ void domain_node::configure(entry& e, time_ms now, domain_effects& out) {
 expected<unit> domain_node::ask_in(entry& e, bool leaving, time_ms now, domain_effects& out) {
   e.asks_again_at = 0;
   requester_.cancel(e.domain); // a member may be asking already, see end_silence
-  return requester_.start({*adverts_.find(e.domain), e.keys, e.instance, leaving}, now,
+  const auto& advert = *adverts_.find(e.domain);
+  const bool is_returning = e.membership || find_active(predecessor_of(advert.value));
+  return requester_.start({advert, e.keys, e.instance, leaving, is_returning}, now,
                           taking<requester_effects>{*this, now, out});
 }
 
@@ -385,7 +379,8 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
   const auto put =
       adverts_.put(std::move(wanted.advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
   if (!put && put.code() != errc::already_exists) return put;
-  replace_keys(*e, std::move(wanted.keys));
+  if (const auto taken = offer_keys(*e, std::move(wanted.keys)); !taken)
+    out.push_back(domain_event{"psk_outdated", domain, self_, taken.error()});
   e->key_file = std::move(wanted.key_file);
   if (e->role == domain_role::member) {
     keep_role(*e, out);
@@ -535,11 +530,18 @@ expected<unit> domain_node::expel(const identity& domain, const identity& member
                  "no member: " + to_string(member) +
                      "; to expel a node that has left or was removed for its silence, promote it first"};
   const auto write = erases_content ? &membership_protocol::expel_erasing : &membership_protocol::expel;
-  const auto written = std::invoke(write, *e->membership, member, now, taking<membership_effects>{*this, now, out, e});
+  return write_expulsion(*e, write, member, now, out);
+}
+
+expected<unit> domain_node::write_expulsion(entry& e, expulsion write, const identity& member, time_ms now,
+                                            domain_effects& out) {
+  taking<membership_effects> effects{*this, now, out, &e};
+  HANSE_CHECK(std::invoke(write, *e.membership, member, now, effects));
+  rotate_keys(e, true, now, out);
   // Send the signed operation to the expelled node now instead of waiting for its next message.
   // A node believes only this operation. If it believed mere reports, a few liars could make any node leave.
-  if (written) e->membership->peer_up(member, now, taking<membership_effects>{*this, now, out, e});
-  return written;
+  e.membership->peer_up(member, now, effects);
+  return ok();
 }
 
 expected<unit> domain_node::promote(const identity& domain, const identity& member, member_level level, time_ms now,
@@ -563,9 +565,7 @@ expected<unit> domain_node::replace(const identity& domain, const identity& memb
   const auto level = std::max(e->membership->level_of(member), member_level{level_introducer + 1});
   if (const auto had = e->membership->level_of(successor); had != level && had > level_introducer)
     HANSE_CHECK(promote(domain, successor, level, now, out));
-  const auto written = e->membership->expel_replaced(member, now, taking<membership_effects>{*this, now, out, e});
-  if (written) e->membership->peer_up(member, now, taking<membership_effects>{*this, now, out, e}); // as in `expel`
-  return written;
+  return write_expulsion(*e, &membership_protocol::expel_replaced, member, now, out);
 }
 
 expected<unit> domain_node::put(const identity& domain, std::string key, bytes value, time_ms now,

@@ -91,7 +91,7 @@ public:
 
   /// The next four write to the membership map. Errors: `not_found` (not in that domain, or no such member),
   /// `permission_denied`, `in_doubt` (it is still joining, or others have not confirmed its newest block yet),
-  /// `too_long`.
+  /// `too_long`. An expulsion from a private domain also rotates its pre-shared key.
   expected<unit> expel(const identity& domain, const identity& member, time_ms now, domain_effects& out,
                        bool erases_content = false);
   expected<unit> promote(const identity& domain, const identity& member, member_level level, time_ms now,
@@ -139,7 +139,8 @@ public:
   /// The operator confirms that every block that this node has ever written is here. Errors: `not_found`.
   expected<unit> assume_current(const identity& domain, time_ms now, domain_effects& out);
 
-  /// Replaces the pre-shared keys at once. `moved_file`: the key file is there now. Errors: `not_found`.
+  /// Replaces the pre-shared keys at once. `moved_file`: the key file is there now. At a member that may admit,
+  /// a new key is a rotation, which `tick` passes on. Errors: `not_found`, `stale` (a rotation has replaced that key).
   expected<unit> set_keys(const identity& domain, psk_list keys, const std::string& moved_file = {});
 
   /// Returns the convergence secrets of a domain: first the one for new large events, then that of each pre-shared
@@ -212,6 +213,7 @@ private:
     time_ms until = 0, again_at = 0;
     search_by next = search_by::identity; ///< identity and alias alternate, because the domain may be private
   };
+  using expulsion = expected<unit> (membership_protocol::*)(const identity&, time_ms, membership_effects&);
   using entries = std::map<identity, std::unique_ptr<entry>>;
 
   expected<domain_report> summary(const identity& domain) const;
@@ -238,6 +240,7 @@ private:
   domain_members own_view(const entry& e) const;
   domain_members with_heir(domain_members own) const;
   void view(const entry& e, domain_effects& out) const;
+  expected<unit> write_expulsion(entry& e, expulsion write, const identity& member, time_ms now, domain_effects& out);
   void depart(entry& e, error why, domain_effects& out);
   void decline(const join_accept& late, const identity& from, time_ms now, domain_effects& out);
   void lose_membership(entry& e, time_ms now, domain_effects& out);
@@ -248,6 +251,16 @@ private:
   void remove_silent(entry& e, time_ms now, domain_effects& out);
   bool is_online(const entry& e, const identity& member) const;
   void forget_unless_member(const identity& node);
+
+  bool may_admit(const entry& e, const identity& node) const;
+  bool was_admitted(const entry& e, const identity& node) const;
+  expected<unit> offer_keys(entry& e, psk_list keys);
+  void rotate_keys(entry& e, bool is_by_operator, time_ms now, domain_effects& out);
+  void check_keys(entry& e, time_ms now);
+  void share_keys(entry& e, time_ms now, domain_effects& out);
+  void send_keys(const entry& e, const identity& to, bool wants_answer, domain_effects& out);
+  expected<unit> receive_keys(const identity& from, keys_body body, time_ms now, domain_effects& out);
+  expected<unit> restore_key_history(entry& e, byte_view row);
 
   void update_overlay(entry& e, time_ms now, domain_effects& out);
   static void end_overlay(entry& e);

@@ -65,7 +65,12 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
     if (const auto* yes = std::get_if<join_accept>(&decoded)) decline(*yes, from, now, out);
     return requester_.receive(from, channel, body, now, taking<requester_effects>{*this, now, out});
   }
-  HANSE_TRY(const auto decoded, decode_lattice_body(body));
+  const auto of_lattice = decode_lattice_body(body);
+  if (!of_lattice) {
+    auto keys = decode_keys_body(body);
+    return keys ? receive_keys(from, *std::move(keys), now, out) : of_lattice.error();
+  }
+  const auto& decoded = *of_lattice;
   compare_adverts(decoded.domain, from, now, out);
   auto* e = find_active(decoded.domain);
   if (!e) {
@@ -109,6 +114,10 @@ void domain_node::link_up(const identity& node, time_ms now, domain_effects& out
   if (seen_.size() < config_.seen_max || seen_.contains(node)) seen_[node] = now;
   for (auto& [domain, e] : entries_) {
     e->silent_since.erase(node);
+    if (e->history.generation != 0 && may_admit(*e, node)) { // it may have been restored from a backup
+      e->key_holders.erase(node);
+      e->shares_keys_at = now;
+    }
     if (e->overlay) e->overlay->link_up(node, now);
     if (e->is_active() && may_hear_of(*e, node))
       e->membership->peer_up(node, now, taking<membership_effects>{*this, now, out, e.get()});
@@ -207,6 +216,8 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
     if (!e.predecessors.empty()) inherit(e, now, out);
   }
   if (is_other_view) {
+    if (is_other_lineage && was_complete) e.history.expelled.reset(); // inherited expulsions end no key
+    check_keys(e, now);
     serve(e);
     update_overlay(e, now, out);
     view(e, out);
@@ -440,6 +451,8 @@ void domain_node::tick(time_ms now, domain_effects& out) {
       e->leaves_at = now + config_.leave_ms;
     if (e->role == domain_role::leaving && now >= e->leaves_at) depart(*e, {}, out);
     if (e->role == domain_role::member && now >= e->asks_again_at) end_silence(*e, now, out);
+    if (e->rotates_at && now >= *e->rotates_at) rotate_keys(*e, false, now, out);
+    if (e->shares_keys_at && now >= *e->shares_keys_at) share_keys(*e, now, out);
     if (e->removes_at && now >= *e->removes_at) remove_silent(*e, now, out);
     configure(*e, now, out);
     if (announces(*e) && now >= e->announces_at) announce(*e, now, out);
@@ -472,6 +485,8 @@ std::optional<time_ms> domain_node::next_timer() const {
     if (e->role == domain_role::member) sooner(e->asks_again_at);
     if (announces(*e)) sooner(e->announces_at);
     sooner(e->removes_at);
+    sooner(e->shares_keys_at);
+    if (e->rotates_at && !e->keys.empty() && may_admit(*e, self_)) sooner(e->rotates_at);
   }
   for (const auto& [domain, s] : searches_)
     sooner(search_.is_searching(domain) ? s.until : std::min(s.until, s.again_at));

@@ -235,6 +235,11 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
   if (const auto* heir = heir_of(domain)) r.heir = heir->domain;
   r.level = e->membership->level_of(self_);
   r.awaits_history = e->awaits_history;
+  r.has_ended_key = e->rotates_at && is_private(domain);
+  if (e->history.generation != 0 && may_admit(*e, self_))
+    std::ranges::copy_if(r.introducers, std::back_inserter(r.introducers_without_key), [&](const identity& node) {
+      return node != self_ && may_admit(*e, node) && !e->key_holders.contains(node);
+    });
   r.may_write = e->membership->may_write() && !e->awaits_history;
   r.members = e->membership->member_count();
   return r;

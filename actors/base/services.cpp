@@ -244,6 +244,26 @@ void node_services::note_trouble(std::string_view event, const std::string& subj
   log(log_level::error, event, {{"subject", subject}, {"reason", to_string(why)}});
 }
 
+void node_services::note_refusal(refusal seen) {
+  constexpr std::size_t refusals_max = 64; // anybody can cause one
+  seen.last_us = now_us();
+  const std::lock_guard guard{state_mutex_};
+  const auto known = std::ranges::find_if(refusals_, [&seen](const refusal& r) {
+    return r.by == seen.by && r.of == seen.of && r.destination == seen.destination;
+  });
+  if (known != refusals_.end()) {
+    seen.count += known->count;
+    refusals_.erase(known);
+  }
+  if (refusals_.size() == refusals_max) refusals_.erase(refusals_.begin());
+  refusals_.push_back(std::move(seen));
+}
+
+std::vector<node_services::refusal> node_services::refusals() const {
+  const std::lock_guard guard{state_mutex_};
+  return refusals_;
+}
+
 void node_services::note_dropped_field(const std::string& type, const std::string& field) {
   constexpr std::size_t dropped_fields_max = 64; // callers choose the names
   std::unique_lock guard{state_mutex_};

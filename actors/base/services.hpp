@@ -185,6 +185,16 @@ public:
   void note_trouble(std::string_view event, const std::string& subject, const error& why);
   std::vector<trouble> troubles() const;
 
+  /// Access control has refused a node. Both ends keep that for `hanse node doctor`.
+  struct refusal {
+    identity by, of;      ///< two nodes, of which one is this node
+    identity destination; ///< an engine or a domain; none if `by` has refused to relay
+    std::string why = {}; ///< empty if the other node has not told it
+    std::uint64_t count = 1, last_us = 0;
+  };
+  void note_refusal(refusal seen);
+  std::vector<refusal> refusals() const; ///< the latest ones, with the newest last
+
   /// The last time that the node has given up the causal order of a message, for one reason.
   struct given_up_order {
     identity other;
@@ -236,6 +246,8 @@ public:
 
   node_counters counters;
   internal::ban_list bans;
+  /// The nodes that this one has expelled from a domain; see domains/internal/expelled_nodes.hpp.
+  const std::shared_ptr<internal::ban_list> expelled = std::make_shared<internal::ban_list>();
   std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
   std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
   std::atomic<bool> has_direct_handles{false}; ///< `remote` has returned an actor of this node itself
@@ -272,6 +284,7 @@ private:
   mutable std::mutex state_mutex_; ///< guards the members below
   internal::incarnation incarnation_;
   std::vector<trouble> troubles_;
+  std::vector<refusal> refusals_;
   std::vector<std::pair<std::string, std::string>> dropped_fields_; ///< the latest ones, with their types
   std::map<internal::order_loss, given_up_order> given_up_orders_;
   std::array<caf::telemetry::int_counter*, 4> order_counters_{}; ///< by order_loss; null until it has happened

@@ -42,12 +42,13 @@ expected<unit> circuit_forwarder::open(transport_host& host, const circuit_direc
   if (!forwards_) return error{errc::permission_denied, "this node relays nothing"};
   if (id.to == id.from || id.to == host.core().services->self || id.to.kind() != identity_kind::individual)
     return error{errc::bad_value, "a circuit leads to a third node"};
-  if (const auto& services = *host.core().services; !serves(services, id.from) && !serves(services, id.to)) {
+  if (auto& services = *host.core().services; !serves(services, id.from) && !serves(services, id.to)) {
     const error why{errc::permission_denied,
                     "the relay knows neither end; run `hanse add` there with the ticket of the "
                     "node behind it, or set relay.serves_strangers"};
     services.log(log_level::info, "circuit_refused",
                  {{"from", to_string(id.from)}, {"to", to_string(id.to)}, {"reason", to_string(why)}});
+    services.note_refusal({services.self, id.from, {}, "it knows neither that node nor " + to_string(id.to)});
     return why;
   }
   HANSE_CHECK(relay_.open(id, host.core().services->account_of(id.from).established, host.now(), out_));

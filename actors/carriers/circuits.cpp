@@ -273,6 +273,7 @@ private:
     if (const auto place = take_place(id.relay, true); !place) return fail(place.error());
     const auto ttl_ms = services().gauge_of(id.relay) ? ttl_default_ms : circuit_dial_ms;
     host().ask_over_link(id.relay, head_of(id).encoded(), ttl_ms, [this, id](const error& why) {
+      if (why == errc::permission_denied) services().note_refusal({id.relay, services().self, {}, why.detail});
       if (const auto i = circuits_.find(id); i != circuits_.end() && is_refusal_of_open(why)) end(i, why);
     });
     serve(circuits_.emplace(id, circuit{std::move(pipe), fail}).first);

@@ -5,6 +5,7 @@
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
+#include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/domains/domain_message.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -178,14 +179,18 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       },
       [this](expel_atom, const identity& domain, const identity& member, bool erases) {
         return act_when_ready([this, domain, member, erases](auto& out) {
-          return change_member(node(), domain, member, out,
-                               [&](const identity& in) { return node().expel(in, member, now(), out, erases); });
+          return change_member(node(), domain, member, out, [&](const identity& in) {
+            reread_keys(in); // the expulsion must end a key that is new in the file, too
+            return node().expel(in, member, now(), out, erases);
+          });
         });
       },
       [this](expel_atom, const identity& domain, const identity& member, const identity& successor) {
         return act_when_ready([this, domain, member, successor](auto& out) {
-          return change_member(node(), domain, member, out,
-                               [&](const identity& in) { return node().replace(in, member, successor, now(), out); });
+          return change_member(node(), domain, member, out, [&](const identity& in) {
+            reread_keys(in);
+            return node().replace(in, member, successor, now(), out);
+          });
         });
       },
       [this](promote_atom, const identity& domain, const identity& member, std::uint8_t level) {
@@ -491,11 +496,24 @@ bool domain_shell::reread_keys(const identity& domain) {
   unreadable_keys_.erase(domain);
   if (!keys) return true; // as at a start, the node uses the keys that it last read
   const auto before = to_psk_text(node().keys(domain));
-  (void)node().set_keys(domain, *std::move(keys));
+  if (node().set_keys(domain, *std::move(keys)).code() == errc::stale) update_key_file(domain, file);
   if (equal(before, to_psk_text(node().keys(domain)))) return true;
+  schedule(); // the machine passes a rotation on
   keep_keys(domain, true);
   core_->services->log(log_level::info, "psk_file_changed", {{"domain", to_short_string(domain)}, {"file", file}});
   return true;
+}
+
+/// Newcomers get a copy of the file, and an introducer that loses its disk starts from it. So the file follows a
+/// rotation. If it cannot, the node ignores the ended keys in it.
+void domain_shell::update_key_file(const identity& domain, const std::string& file) {
+  const auto written = replace_private_file(file, to_psk_text(node().keys(domain)), core_->services->random());
+  if (written)
+    outdated_keys_.erase(domain);
+  else if (outdated_keys_.insert(domain).second)
+    core_->services->log(log_level::warning, "psk_outdated",
+                         {{"reason", "cannot write the rotated key to " + file + ": " + to_string(written.error())},
+                          {"effect", "the key in that file admits nobody; `hanse domain invite` has the new one"}});
 }
 
 void domain_shell::perform(domain_effects effects) {
@@ -536,7 +554,11 @@ void domain_shell::perform(domain_effects effects) {
     } else if (auto* a = std::get_if<domain_archive>(&effect)) {
       want_archive(*a);
     } else {
-      log(std::get<domain_event>(effect));
+      const auto& event = std::get<domain_event>(effect);
+      log(event);
+      if (event.name != keys_rotated_event) continue;
+      keep_keys(event.domain, true);
+      reread_keys(event.domain);
     }
   }
   if (!posts.empty() && unstored_changes_ > 0) // or others would see a value that a crash takes back
@@ -557,7 +579,7 @@ void domain_shell::tell(const std::function<void(const domain_listener_actor&)>&
 void domain_shell::log(const domain_event& e) {
   if (e.why.code != errc::none) core_->services->counters.drop(e.why.code);
   const bool warns = e.name == "forked" || e.name == "domain_started_late" || e.name == "domain_awaits_history" ||
-                     e.name == "successor_unchanged";
+                     e.name == "successor_unchanged" || e.name == "psk_outdated";
   core_->services->log(warns ? log_level::warning : log_level::info, e.name,
                        {{"domain", to_short_string(e.domain)},
                         {"node", to_short_string(e.node)},

@@ -67,6 +67,7 @@ private:
   void schedule();
   void keep_keys(const identity& domain, bool is_inside);
   bool reread_keys(const identity& domain);
+  void update_key_file(const identity& domain, const std::string& file);
 
   // domain_values.cpp
   struct waiting_write {
@@ -137,6 +138,7 @@ private:
   caf::weak_actor_ptr blocks_;         ///< a block_actor; null: this node has none
   caf::weak_actor_ptr topics_;         ///< a topic_actor, which hears of changes in overlays; null: this node has none
   std::set<identity> unreadable_keys_; ///< domains whose key file could not be read; that has been logged
+  std::set<identity> outdated_keys_;   ///< domains whose key file could not be written; that has been logged, too
   std::map<identity, archive_fetch> archives_;
   std::uint64_t last_archive_ = 0;
   std::map<identity, domain_values> values_;

@@ -69,15 +69,18 @@ expected<unit> restore_keys(const node_core& core, domain_node& machine) {
     auto keys = file.empty() ? errc::not_found : load_psk_file(file);
     if (keys.code() == errc::not_found && kept && !kept->moved_file.empty())
       keys = load_psk_file(file = kept->moved_file);
-    if (keys && report.role != domain_role::outside)
-      fresh.push_back(encode_kept_keys(core, report.domain, file, *keys));
     const bool uses_copy = keys.code() == errc::not_found && kept;
     if (!keys && !file.empty())
       core.services->log(
           uses_copy ? log_level::warning : log_level::error, "psk_file_unreadable",
           {{"reason", file.string() + ": " + to_string(keys.error())},
            {"effect", uses_copy ? "the node uses the keys that it last read there" : "the node admits nobody"}});
-    if (keys || uses_copy) (void)machine.set_keys(report.domain, keys ? *keys : kept->keys, keys ? file.string() : "");
+    // The copy comes first, so that a file which has changed since counts as a rotation. The machine refuses ended
+    // keys.
+    if ((keys || uses_copy) && kept) (void)machine.set_keys(report.domain, kept->keys);
+    if (keys) (void)machine.set_keys(report.domain, *keys, file.string());
+    if (keys && report.role != domain_role::outside)
+      fresh.push_back(encode_kept_keys(core, report.domain, file, machine.keys(report.domain)));
   }
   if (fresh.empty()) return ok();
   return ask<unit>(core, core.store, write_atom_v, std::move(fresh));

@@ -726,6 +726,11 @@ void router_shell::refused_stranger(const identity& destination, const internal:
                   {"reason", "to admit that node, run `hanse add` with its ticket, or give the engine \"callers\""}});
 }
 
+void router_shell::refused_access(const identity& by, const identity& of, const identity& destination,
+                                  const error& why) {
+  services_->note_refusal({by, of, destination, why.detail});
+}
+
 void router_shell::troubled(std::string_view event, const identity& subject, const error& why) {
   services_->note_trouble(event, to_short_string(subject), why);
 }

@@ -35,6 +35,7 @@ private:
   void traced(const envelope& message, std::string_view event, const std::string& detail) override;
   void traced_post(const post& p) override;
   void learned(const identity& subject, std::uint64_t version) override;
+  void refused_access(const identity& by, const identity& of, const identity& destination, const error& why) override;
   void refused_stranger(const identity& destination, const internal::party& stranger) override;
   void troubled(std::string_view event, const identity& subject, const error& why) override;
   void refused_peer(const identity& peer, const error& why) override;

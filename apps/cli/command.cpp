@@ -2,6 +2,7 @@
 
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/requests/messages.hpp"
+#include "hanse/crypto/text.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <CLI/CLI.hpp>
@@ -101,7 +102,9 @@ std::string_view advice_for(const error& e, const CLI::App& program) {
 /// Prints an error for scripts, if they asked for JSON.
 void print_error_as_json(const command_context& c, const error& e, std::string_view advice) {
   if (!c.json) return;
-  json_value why{{"code", std::string{to_string(e.code)}}, {"detail", e.detail}, {"advice", std::string{advice}}};
+  json_value why{{"code", std::string{to_string(e.code)}},
+                 {"detail", without_invitations(e.detail)},
+                 {"advice", std::string{advice}}};
   if (!c.trace.empty()) why["trace"] = c.trace;
   c.out << to_line({{"error", why}}, 2) << std::endl;
 }
@@ -123,16 +126,16 @@ void command_context::fail(std::string_view doing, const error& e) {
   const auto advice = complete ? std::string_view{} : advice_for(e, program);
   // A list of problems is printed as it is, so that editors find FILE:LINE as in a compiler's output.
   if (e.code == errc::bad_config && is_problem_list(e.detail))
-    err << e.detail << "\nhanse: cannot " << doing << ": the file has errors\n";
+    err << without_invitations(e.detail) << "\nhanse: cannot " << doing << ": the file has errors\n";
   else
-    err << "hanse: cannot " << printable(doing) << ": " << to_string(e) << '\n';
+    err << "hanse: cannot " << without_invitations(printable(doing)) << ": " << to_string(e) << '\n';
   if (!advice.empty()) err << "       " << advice << '\n';
   print_error_as_json(*this, e, advice);
 }
 
 void command_context::usage_error(std::string_view what) {
   exit_code = exit_usage;
-  err << "hanse: " << what << "\n       Run with --help for an example.\n";
+  err << "hanse: " << without_invitations(std::string{what}) << "\n       Run with --help for an example.\n";
 }
 
 std::vector<std::string> command_context::places() const {

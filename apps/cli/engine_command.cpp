@@ -230,7 +230,7 @@ void add_spawn_command(CLI::App& e, command_context& context) {
   add_object_option(spawn, "--peers", r.peers, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
                     "A JSON object with the identities of the engine's peers, by name");
   add_object_option(
-      spawn, "--callers", r.callers, "a JSON object with members_of, level or identities",
+      spawn, "--callers", r.callers, "a JSON object with members_of, members, level or identities",
       "Access control: who may call the engine, as a JSON object; by default as before, or else known nodes");
   add_object_option(spawn, "--handler-callers", r.handler_callers, "a JSON object with callers by handler",
                     "The same for single handlers, by their names");

@@ -368,12 +368,17 @@ void add_question_commands(CLI::App& program, command_context& context) {
   auto [add, added] = add_question<add_request>(
       program, context, "add", "Connect to another node by its ticket, and let it call this node's engines",
       "hanse add hticket1…", "add the node", print_added);
-  add.add_option("TICKET", added.ticket, "As `hanse node status` prints it: hticket1…")->required();
+  add.add_option("TICKET", added.ticket,
+                 "As `hanse node status` prints it: hticket1…; or the identity of a connected peer")
+      ->required();
 
   auto [forget, forgotten] =
       add_question<forget_request>(program, context, "forget", "Undo `hanse add`, so that a node is a stranger again",
                                    "hanse forget bob", "forget the node", print_forgotten);
-  forget.add_option("NODE", forgotten.who, "Its name or identity")->required();
+  forget
+      .add_option("NODE", forgotten.who,
+                  "Its name or identity; or an engine's name, which may then mean another engine")
+      ->required();
 
   add_send(program, context);
 

@@ -7,6 +7,7 @@
 #include "hanse/cli/contracts/interface_command.hpp"
 #include "hanse/cli/http/http_command.hpp"
 #include "hanse/cli/sim/shards.hpp"
+#include "hanse/crypto/text.hpp"
 #include "hanse/lab/platforms/host_deployment.hpp"
 #include "hanse/lab/platforms/standard_machine.hpp"
 #include "hanse/text/json/json_document.hpp"
@@ -146,7 +147,7 @@ int run_program(int argc, const char* const* argv, std::ostream& out, std::ostre
   program.formatter(std::make_shared<verbatim_footers>());
   program.footer(help_footer);
   program.failure_message([](const CLI::App*, const CLI::Error& e) {
-    return std::string{"hanse: "} + e.what() + "\n       Run with --help for an example.\n";
+    return "hanse: " + without_invitations(e.what()) + "\n       Run with --help for an example.\n";
   });
   for (auto* add : {add_node_commands, add_question_commands, add_engine_commands, add_id_commands, add_verify_command,
                     add_domain_commands, add_topic_commands, add_top_command, add_dashboard_command,

@@ -1,5 +1,7 @@
 #include "hanse/control/control_backend.hpp"
 
+#include "hanse/crypto/text.hpp"
+
 namespace hanse::app {
 
 using nlohmann::json;
@@ -54,7 +56,7 @@ control_result control_backend::answer(const expected<json_document>& document, 
 
 json to_json(const error& e) {
   if (e.code == errc::none) return nullptr;
-  return {{"code", to_string(e.code)}, {"detail", e.detail}};
+  return {{"code", to_string(e.code)}, {"detail", without_invitations(e.detail)}};
 }
 
 errc errc_of(std::string_view name) noexcept {

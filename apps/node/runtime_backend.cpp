@@ -46,7 +46,7 @@ void runtime_backend::add_commands() {
   add(send_commands(parts_, life_));
   add(engine_commands(parts_, engines_));
   add(move_commands(engines_, *this, life_));
-  add(domain_commands(parts_, life_));
+  add(domain_commands(parts_, config_, life_));
   add(sync_file_commands(parts_, life_));
   add(value_commands(parts_, life_));
   add(topic_commands(parts_, program_subscriptions_));

@@ -123,15 +123,25 @@ void join_introducer::on(const identity& from, const join_channel& channel, cons
   auto& s = i->second;
   if (s.at == stage::challenged) {
     s.facts.channel = channel;
-    const auto* key = find_proven(domain->second.keys, now, join_role::requester, s.facts, a.proof);
-    if (!key) { // one answer per challenge; the next guess is a new try, which the quota counts
+    const auto& keys = domain->second.keys;
+    const auto is_proven = [&](const pre_shared_key& key) {
+      return equal_constant_time(prove(key.key(), join_role::requester, s.facts), a.proof);
+    };
+    const auto* key = find_proven(keys, now, join_role::requester, s.facts, a.proof);
+    const bool returns = !key && domain->second.was_admitted && domain->second.was_admitted(from);
+    if (!key && !returns) { // one answer per challenge; the next guess is a new try, which the quota counts
       sessions_.erase(i);
-      return say_no(from, a.domain, a.nonce, {errc::bad_proof, "the pre-shared key does not match the introducer's"},
+      return say_no(from, a.domain, a.nonce,
+                    {errc::bad_proof, "the pre-shared key does not match the introducer's, or an expulsion has ended "
+                                      "it; get a new invitation with `hanse domain invite` at an introducer"},
                     out);
     }
+    // A node of 0.10 that returns wants a proof with its own key, even if that has ended.
+    if (const auto ended = returns ? std::ranges::find_if(keys, is_proven) : keys.end(); ended != keys.end())
+      key = &*ended;
     s.at = stage::proven;
     s.answer = a.proof;
-    s.proof = prove(key->key(), join_role::introducer, s.facts);
+    s.proof = key ? prove(key->key(), join_role::introducer, s.facts) : mac_bytes{};
   } else if (s.answer != a.proof) {
     return; // another answer to a challenge that was already answered correctly
   }

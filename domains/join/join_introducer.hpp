@@ -11,6 +11,7 @@
 #include "hanse/domains/join/join_proof.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
+#include <functional>
 #include <variant>
 
 namespace hanse {
@@ -27,6 +28,7 @@ struct introduced_domain {
   signed_domain_advert advert;         ///< the latest
   psk_list keys;                       ///< with auth psk: the accepted keys, as long as they are valid
   member_level own_level = level_none; ///< of this node, according to the membership map
+  std::function<bool(const identity&)> was_admitted = {}; ///< such a node returns by its identity, with any key
 };
 
 /// `node` has proved that it may join. Make it a member with this level unless it is one already, then call `approved`

@@ -186,6 +186,7 @@ expected<unit> join_requester::believe(const attempt& a, const join_accept& yes)
   if (a.proven.has_value() != yes.proof.has_value()) return error{errc::bad_proof, "accepted without a proof"};
   if (!a.proven && a.task.advert.value.auth == auth_mechanism::psk)
     return error{errc::bad_proof, "accepted without asking for the pre-shared key"};
+  if (a.task.is_returning) return ok(); // rotations may have dropped its key at the introducer
   if (a.proven && !equal_constant_time(prove(a.task.keys[a.key].key(), join_role::introducer, *a.proven), *yes.proof))
     return error{errc::bad_proof, "the introducer does not know the pre-shared key"};
   return ok();

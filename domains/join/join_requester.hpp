@@ -30,6 +30,7 @@ struct join_task {
   psk_list keys;               ///< the newest first; the first valid one is tried first. Not needed to leave
   std::string instance;        ///< empty: any
   bool leave = false;
+  bool is_returning = false; ///< it was a member of the domain or its predecessor, so introducers may know its identity
 };
 
 /// This node is a member now.

@@ -3,6 +3,7 @@
 
 #include "hanse/crypto/identity.hpp"
 
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -11,15 +12,20 @@ namespace hanse {
 /// The callers that are listed, and the members of a domain. The engine's own node may always call it.
 struct caller_set {
   /// Engines, nodes with all their engines, and groups that node_options::groups defines, with all their members.
+  /// An entry ends when the engine's own node expels that node from a domain.
   std::vector<identity> identities = {};
   identity domain = {};         ///< its member nodes may call, with all their engines
   std::uint8_t level_max = 254; ///< members with a higher number may not
   bool is_anybody = false;
+  std::optional<std::vector<identity>> members = {}; ///< if set, only these nodes, and only while they are members
 
   static caller_set anybody() { return {.is_anybody = true}; }
   static caller_set only(std::vector<identity> identities) { return {.identities = std::move(identities)}; }
   static caller_set members_of(const identity& domain, std::uint8_t level_max = 254) {
     return {.domain = domain, .level_max = level_max};
+  }
+  static caller_set members_among(const identity& domain, std::vector<identity> nodes) {
+    return {.domain = domain, .members = std::move(nodes)};
   }
 
   friend bool operator==(const caller_set&, const caller_set&) = default;

@@ -29,8 +29,9 @@ expected<unit> expand_groups(caller_set& set, const composite_table& groups) {
 
 } // namespace
 
-expected<std::shared_ptr<const engine_access>>
-engine_access::make(access_rules rules, const identity& host, const composite_table& groups, level_lookup level_of) {
+expected<std::shared_ptr<const engine_access>> engine_access::make(access_rules rules, const identity& host,
+                                                                   const composite_table& groups, level_lookup level_of,
+                                                                   expulsion_lookup is_expelled) {
   if (rules == access_rules{}) return std::shared_ptr<const engine_access>{};
   engine_access made;
   made.host_ = host;
@@ -38,6 +39,7 @@ engine_access::make(access_rules rules, const identity& host, const composite_ta
   made.callers_ = std::move(rules.callers).value_or(caller_set::anybody());
   made.handler_callers_ = std::move(rules.handler_callers);
   made.level_of_ = std::move(level_of);
+  made.is_expelled_ = std::move(is_expelled);
   HANSE_CHECK(expand_groups(made.callers_, groups));
   for (auto& [name, set] : made.handler_callers_) HANSE_CHECK(expand_groups(set, groups));
   return std::make_shared<const engine_access>(std::move(made));
@@ -45,7 +47,9 @@ engine_access::make(access_rules rules, const identity& host, const composite_ta
 
 bool engine_access::contains(const caller_set& set, const identity& source, const identity& node) const {
   const auto is_listed = [&set](const identity& id) { return id && std::ranges::binary_search(set.identities, id); };
-  if (set.is_anybody || node == host_ || is_listed(source) || is_listed(node)) return true;
+  if (set.is_anybody || node == host_) return true;
+  if ((is_listed(source) || is_listed(node)) && !(is_expelled_ && is_expelled_(node))) return true;
+  if (set.members && !std::ranges::contains(*set.members, node)) return false;
   return set.domain && level_of_(set.domain, node) <= std::min<std::uint8_t>(set.level_max, 254);
 }
 

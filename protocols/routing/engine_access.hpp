@@ -25,10 +25,13 @@ class engine_access {
 public:
   /// Returns the level that a node has in a domain now, or 255.
   using level_lookup = std::function<std::uint8_t(const identity& domain, const identity& node)>;
+  /// Returns whether the engine's node has expelled that node from a domain.
+  using expulsion_lookup = std::function<bool(const identity& node)>;
 
   /// Returns null if there are no rules. `host` is the engine's node. Errors: `bad_config` (an unknown group).
   static expected<std::shared_ptr<const engine_access>> make(access_rules rules, const identity& host,
-                                                             const composite_table& groups, level_lookup level_of);
+                                                             const composite_table& groups, level_lookup level_of,
+                                                             expulsion_lookup is_expelled = {});
 
   /// Whether there is a rule for the whole engine. If not, the node's default rule holds besides those of the handlers.
   bool has_callers() const noexcept { return has_callers_; }
@@ -63,6 +66,7 @@ private:
   std::vector<caller_set> inherited_; ///< of the handlers that have handed the actor out; each applies like `callers_`
   std::map<std::string, caller_set> handler_callers_;
   level_lookup level_of_;
+  expulsion_lookup is_expelled_;
 };
 
 /// The first protocol in the public advert of a hidden engine.

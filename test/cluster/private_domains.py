@@ -97,7 +97,7 @@ class PrivateDomains(Case):
     def test_an_introducer_without_a_key_file_takes_a_rotated_key_from_an_invitation_and_never_goes_back(self):
         old_invitation = self.found_by_default("gate", "door")
         self.on("door", "domain", "join", old_invitation)
-        self.assertIn("--psk-file", self.on("gate", "domain", "psk", "--rotate", "lab.psk"))
+        self.assertIn("passes the key on", self.on("gate", "domain", "psk", "--rotate", "lab.psk"))
         new_invitation = self.on("gate", "domain", "invite", "lab").strip()
         for invitation in new_invitation, old_invitation:
             self.on("door", "domain", "join", invitation)

@@ -116,7 +116,7 @@ export HANSE_SOCKET=a/data/control.sock
 ticket=$(value "$a" ticket)
 mistake "this is the node's own ticket" -- "$hanse" add "$ticket"
 mistake 'bad_checksum' 'copy it again' -- "$hanse" add "${ticket:0:40}q${ticket:41}q"
-mistake 'not a ticket' 'hticket1' -- "$hanse" add "$(value "$a" identity)"
+mistake 'has been connected to this one' 'give the ticket' -- "$hanse" add "$("$hanse" --json id new --no-passphrase --out y.key | grep -o 'hk1[a-z0-9]*' | head -1)"
 mistake 'no engine, node, domain or topic called nobody is known here; see' 'hanse engines' -- "$hanse" send nobody --protocol echo/1.0 --body '["hi"]' --expect-reply
 mistake 'no_route' 'hanse add TICKET' -- "$hanse" send "$("$hanse" --json id new --no-passphrase --out x.key | grep -o 'hk1[a-z0-9]*' | head -1)" --protocol echo/1.0 --body '["hi"]' --expect-reply
 mistake 'bad_checksum' 'copy it again' -- "$hanse" ping "$(value "$a" identity | sed 's/^\(.\{20\}\)\(.*\)\(.\)$/\1\3\2/')"

@@ -125,7 +125,7 @@ class Settings(Lab):
         self.assert_refused("store_quota_bytes", *call(node, "poor", "account/1.0", "credit", 1, 5), "--from", "book")
 
     @shows("groups", "engines.serves", "engines.handler_callers", "engines.callers.anybody", "engines.callers.identities",
-           "engines.callers.members_of", "engines.callers.level", "domains.advert")
+           "engines.callers.members_of", "engines.callers.members", "engines.callers.level", "domains.advert")
     def test_callers(self):
         lab = [{"advert": self.shared("lab.json")}]
         member = self.start("member", domains=lab)
@@ -133,6 +133,7 @@ class Settings(Lab):
         rules = {"open": {"callers": {"anybody": True}},
                  "members": {"callers": {"members_of": "lab"}, "serves": ["lab"]},
                  "elders": {"callers": {"members_of": "lab", "level": 1}},
+                 "chosen": {"callers": {"members_of": "lab", "members": [member.ready["identity"]]}},
                  "board": {"callers": {"identities": [board]}},
                  "partly": {"handler_callers": {"add": {"members_of": "lab", "level": 1}}}}
         server = self.start("server", domains=lab, groups=["../board.json"],
@@ -150,15 +151,16 @@ class Settings(Lab):
 
         self.assertEqual({name: admitted(name) for name in rules},
                          {"open": list(callers), "members": ["introducer", "member"], "elders": ["introducer"],
-                          "board": ["member"], "partly": ["introducer"]})
+                          "chosen": ["member"], "board": ["member"], "partly": ["introducer"]})
         self.assertEqual(ok(*call(member, "lab", "calculator/1.0", "add", 3, 4)), "[7]")
 
-    @shows("default_callers.anybody", "default_callers.identities", "default_callers.members_of", "default_callers.level")
+    @shows("default_callers.anybody", "default_callers.identities", "default_callers.members_of", "default_callers.members",
+           "default_callers.level")
     def test_a_node_chooses_who_may_call_its_engines_without_a_rule(self):
         lab = answer("domain", "status", "lab")["domains"][0]["domain"]
         guest = self.start("guest", peers=[self.ticket])
         rules = {"public": {"anybody": True}, "listed": {"identities": [guest.ready["identity"]]},
-                 "elders": {"members_of": lab, "level": 1}}
+                 "elders": {"members_of": lab, "level": 1}, "chosen": {"members_of": lab, "members": [guest.ready["identity"]]}}
 
         def admitted(name, rule):
             server = self.start(name, default_callers=rule, domains=[{"advert": self.shared("lab.json")}],
@@ -172,7 +174,7 @@ class Settings(Lab):
             return [who for who, result in results.items() if result.returncode == 0]
 
         self.assertEqual({name: admitted(name, rule) for name, rule in rules.items()},
-                         {"public": ["introducer", "guest"], "listed": ["guest"], "elders": ["introducer"]})
+                         {"public": ["introducer", "guest"], "listed": ["guest"], "elders": ["introducer"], "chosen": []})
 
     @shows("domains.psk_file", "domains.instance", "temporary", "blocks.quota_bytes", "blocks.quotas")
     def test_domains_and_their_content(self):

@@ -44,6 +44,7 @@ static void take_barrier(router_parts& r, const std::vector<actor_address>& to, 
 static bool strip_header(router_parts& r, inbound& in, const reading& call);
 static void turn_away(router_parts& r, const inbound& in, const error& why, errc result);
 static void turn_stranger_away(router_parts& r, const inbound& in, const reading& call, const verdict& decided);
+static bool take_refusal_note(router_parts& r, const inbound& in);
 
 // --- the host ---
 
@@ -435,7 +436,7 @@ static void to_node(router_parts& r, inbound&& in) {
   if (m.protocol.major != node_protocol().major)
     return reject(r, in, {errc::unsupported_version, "this node speaks " + to_string(node_protocol())});
   if (m.kind == message_kind::tell && m.body.empty()) return; // see start_notices.hpp
-  if (lost_calls::take_note(r, in)) return;
+  if (lost_calls::take_note(r, in) || take_refusal_note(r, in)) return;
   msgpack_reader request{split_call(m.body.view()).arguments};
   request.array_exactly(1);
   const bool is_ping = request.text(8) == "ping";
@@ -514,6 +515,33 @@ static void turn_away(router_parts& r, const inbound& in, const error& why, errc
   reject(r, in, why);
 }
 
+/// Lets both nodes know that access control has refused a message. Its sender may never learn that, because the message
+/// is one-way, or is repeated for days. The note is ["refused", destination].
+static void report_refusal(router_parts& r, const inbound& in, const error& why) {
+  const auto& destination = in.message.destination;
+  if (in.peer == r.self()) return;
+  r.scope.observer.refused_access(r.self(), in.peer, destination, why);
+  if (!r.links.contains(in.peer) || r.refusal_notes.take_for(r.known.account_of(in.peer), r.now()) != 0) return;
+  auto note = note_to(r.self(), in.peer, node_protocol(), shared_bytes{encode_array("refused", destination)});
+  note.next_hop = in.peer;
+  note.dials = false;
+  sending::send(r, std::move(note));
+}
+
+static bool take_refusal_note(router_parts& r, const inbound& in) {
+  if (in.message.kind != message_kind::tell || in.message.source != in.peer) return false;
+  msgpack_reader body{in.message.body.view()};
+  body.array_exactly(2);
+  const bool is_note = body.text(8) == "refused";
+  const auto destination = read_identity(body);
+  if (!body.finish() || !is_note) return false;
+  const auto* domain = r.known.domain(destination);
+  if (domain ? domain->contains(in.peer) || std::ranges::contains(domain->introducers, in.peer)
+             : destination == in.peer || r.known.host_of(destination) == in.peer)
+    r.scope.observer.refused_access(in.peer, r.self(), destination, {});
+  return true;
+}
+
 /// A durable engine makes a dead letter of a message that is refused with `permission_denied`. It repeats the message,
 /// and holds back the later ones, after `table_full`.
 static void turn_stranger_away(router_parts& r, const inbound& in, const reading& call, const verdict& decided) {
@@ -523,12 +551,14 @@ static void turn_stranger_away(router_parts& r, const inbound& in, const reading
   const bool prepares_call = call && (call->header.kind == call_kind::piece || call->header.kind == call_kind::probe);
   const bool can_wait = is_numbered || ((m.stream || prepares_call) && is_durable(r.known.adverts(), m.source));
   const auto why = can_wait ? error{errc::table_full, "the message waits, because " + decided.why.detail} : decided.why;
+  if (can_wait) report_refusal(r, in, decided.why);
   turn_away(r, in, why, why.code);
 }
 
 void reject(router_parts& r, const inbound& in, const error& why) {
   const auto& e = in.message;
   r.scope.observer.dropped(&e, why);
+  if (why.code == errc::permission_denied && e.destination != r.self()) report_refusal(r, in, why);
   if (in.peer != r.self() && (r.watchers.is_released(e.destination) || is_deleted(r.known.adverts(), e.destination)))
     r.lookup.redirect(in.peer, e.destination);
   // Only a sender that waits is told. A reliable message that may be accepted later is repeated by its stream.

@@ -127,6 +127,11 @@ public:
   /// The default rule has refused a message to an engine or a domain, because this node does not know that party.
   virtual void refused_stranger(const identity& /*destination*/, const internal::party& /*stranger*/) {}
 
+  /// Access control at the node `by` has refused a message of the node `of`. One of the two is this node. Only the
+  /// node that refuses knows `why`.
+  virtual void refused_access(const identity& /*by*/, const identity& /*of*/, const identity& /*destination*/,
+                              const error& /*why*/) {}
+
   /// A message may overtake one of its causes. `other` is the node or engine that this is about.
   virtual void gave_up_order(internal::order_loss /*why*/, const identity& /*other*/) {}
 

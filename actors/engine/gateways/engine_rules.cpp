@@ -41,7 +41,10 @@ expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, 
     const auto alive = weak.lock();
     return alive ? alive->level_of(domain, node) : level_none;
   };
-  return engine_access::make(std::move(rules), core.services->self, core.groups, level_of);
+  const auto is_expelled = [expelled = core.services->expelled](const identity& node) {
+    return expelled->covers(node, {});
+  };
+  return engine_access::make(std::move(rules), core.services->self, core.groups, level_of, is_expelled);
 }
 
 } // namespace hanse::internal

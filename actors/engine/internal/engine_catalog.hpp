@@ -4,6 +4,7 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/name_bindings.hpp"
 #include "hanse/protocols/routing/engine_access.hpp"
 
 #include <list>
@@ -35,6 +36,9 @@ public:
   /// Notes what the engine's own code has thrown at its last start. No error means that it has thrown nothing.
   void note_start(const identity& engine, const error& thrown);
   error thrown_at_start(const identity& engine) const;
+
+  std::mutex bindings_mutex;                    ///< guards the next member
+  std::map<std::string, name_binding> bindings; ///< for name_bindings.cpp
 
 private:
   mutable std::mutex mutex_; ///< guards the members below

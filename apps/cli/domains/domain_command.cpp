@@ -353,7 +353,8 @@ void print_rotation(command_context& c, const expected<domain_rotated_request::r
   for (const auto& d : domains) {
     const auto name = d.name.empty() ? to_string(d.domain) : printable(d.name);
     if (d.has_new_key) c.out << "In " << name << ", this node uses the new key now.\n";
-    if (d.needed_by.empty()) continue;
+    if (d.passes_on) c.out << "It passes the key on. `hanse node doctor` names the introducers that lack it.\n";
+    if (d.needed_by.empty() || d.passes_on) continue;
     c.out << "These introducers of " << name << " accept the old key until they get the new one:\n";
     for (const auto& i : d.needed_by) c.out << "  " << to_string(i.id) << "  " << printable(i.name) << '\n';
     c.out << how_to_give_key;

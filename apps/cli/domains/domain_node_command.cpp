@@ -259,6 +259,10 @@ void ask_to_remove(command_context& c, const removal_options& o, const char* doi
     c.err << "hanse: this node has also forgotten the member. Other members that have added it must run `hanse "
              "forget`.\n";
   if (c.json) return;
+  if (answer->rotated)
+    c.out << "The pre-shared key is rotated, so all invitations have ended. `hanse domain invite` at an introducer\n"
+             "prints a new one.\n";
+  for (const auto& rule : answer->ended_entries) c.out << "no longer admits it: " << printable(rule) << '\n';
   if (!has_warned) print_losses(c, o, *answer);
   c.err << "hanse: keep that node's data_dir for now. `hanse node doctor` there names the content of which it\n"
            "       may have the last copy; this node cannot know that.\n"

@@ -20,9 +20,10 @@ struct destination {
   std::vector<listed_engine> engines;
 };
 
-expected<std::vector<listed_engine>> engines_that_take_calls(node_link& node) {
+expected<std::vector<listed_engine>> engines_that_take_calls(node_link& node,
+                                                             const std::optional<std::string>& called = {}) {
   std::vector<listed_engine> all;
-  for (engines_request request;;) {
+  for (engines_request request{.called = called};;) {
     HANSE_TRY(auto page, node.ask(request));
     for (auto& e : page.engines)
       if (!e.protocols.empty()) all.push_back(std::move(e));
@@ -32,22 +33,24 @@ expected<std::vector<listed_engine>> engines_that_take_calls(node_link& node) {
 }
 
 expected<destination> find_engine(node_link& node, const std::string& target) {
-  HANSE_TRY(auto engines, engines_that_take_calls(node));
-  const auto id = identity::parse(target);
-  std::erase_if(engines, [&](const listed_engine& e) {
-    if (id) return e.id != *id;
-    const bool is_named = e.name == target || e.node_name + '/' + e.name == target;
-    return !is_named || e.standing >= standing_of_stranger; // anybody can take a name
-  });
-  if (engines.empty())
+  auto engines = engines_that_take_calls(node, target);
+  if (!engines && engines.error().detail.contains("unknown key")) { // a node of 0.10 leaves the choice to its client
+    engines = engines_that_take_calls(node);
+    if (engines)
+      std::erase_if(*engines, [&target](const listed_engine& e) {
+        return to_string(e.id) != target && e.name != target && e.node_name + '/' + e.name != target;
+      });
+  }
+  if (engines.code() == errc::not_found) return error{errc::engine_down, engines.error().detail};
+  if (engines.code() == errc::bad_value) return error{errc::no_route, engines.error().detail};
+  if (!engines) return engines.error();
+  if (!target.starts_with("hk1")) // anybody can take a name, also that of a node
+    std::erase_if(*engines, [](const listed_engine& e) { return e.standing >= standing_of_stranger; });
+  if (engines->empty())
     return error{errc::engine_down, "no engine " + target + " runs at a node that is known here; see `hanse engines`"};
-  const auto rank = [](const listed_engine& e) { return std::pair{e.standing, !e.present}; };
-  std::ranges::sort(engines, {}, [&](const listed_engine& e) { return std::pair{rank(e), ~e.version}; });
-  const auto best = engines.front();
-  for (const auto& other : engines)
-    if (rank(other) == rank(best) && other.node != best.node)
-      return error{errc::no_route, "several engines are called " + target + "; name one as NODE/ENGINE"};
-  return destination{to_string(best.id), to_string(best.protocols.front()), {best}};
+  if (engines->size() > 1)
+    return error{errc::no_route, "several engines are called " + target + "; name one as NODE/ENGINE"};
+  return destination{to_string(engines->front().id), to_string(engines->front().protocols.front()), *engines};
 }
 
 /// The newest minor version describes the domain's service, because older engines skip the fields that it adds.

@@ -265,12 +265,14 @@ struct rotated_domain {
   std::string name = {};
   bool has_new_key = false;
   std::vector<named_introducer> needed_by = {};
+  bool passes_on = false;
 
   void fields(field_list& f) {
     f("domain", domain);
     f("name", name);
     f("has_new_key", has_new_key);
-    f("needed_by", needed_by, "the introducers that need the file");
+    f("needed_by", needed_by, "the introducers that need the new key");
+    f("passes_on", passes_on, "true if the node sends it to them");
   }
 };
 
@@ -444,7 +446,8 @@ struct removed_member {
   std::optional<std::string> done = {};
   std::vector<last_copy> last_copies = {};
   std::uint64_t replica_bytes = 0;
-  std::optional<bool> forgotten = {};
+  std::optional<bool> forgotten = {}, rotated = {};
+  std::vector<std::string> ended_entries = {};
 
   void fields(field_list& f) {
     f("domain", domain);
@@ -453,6 +456,8 @@ struct removed_member {
     f("last_copies", last_copies, "the topics whose last log may leave with the member");
     f("replica_bytes", replica_bytes, "what this node holds for the member");
     f("forgotten", forgotten, "true if the node had added the member");
+    f("rotated", rotated, "true if the domain's pre-shared key has ended");
+    f("ended_entries", ended_entries, "the rules of this node that have listed the member, and no longer admit it");
   }
 };
 

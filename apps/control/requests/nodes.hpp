@@ -129,10 +129,12 @@ struct engines_request {
                                      "Lists the engines that the node knows, its own first, like `hanse engines`."};
   std::string after = {};
   std::optional<std::uint32_t> count = {};
+  std::optional<std::string> called = {};
 
   void fields(field_list& f) {
     f("after", after);
     f("count", count, "the most engines on all pages").range(1, UINT32_MAX);
+    f("called", called, "lists only the engine that this [name](engines.md#names) means");
   }
 
   struct reply {
@@ -150,7 +152,7 @@ struct add_request {
   static constexpr request_info info{"add", audience::scripts, "Connects to another node, like `hanse add`."};
   std::string ticket = {};
 
-  void fields(field_list& f) { f("ticket", ticket).required(); }
+  void fields(field_list& f) { f("ticket", ticket, "or the identity of a connected peer").required(); }
 
   struct reply {
     identity id = {};
@@ -171,7 +173,9 @@ struct forget_request {
   static constexpr request_info info{"forget", audience::scripts, "Undoes `add`, like `hanse forget`."};
   std::string who = {};
 
-  void fields(field_list& f) { f("who", who, "a peer that was added").required(); }
+  void fields(field_list& f) {
+    f("who", who, "a peer that was added, or the [name](engines.md#names) of an engine").required();
+  }
 
   struct reply {
     identity id = {};

@@ -57,6 +57,9 @@ void workload_node::operate() {
   if (d.members.is_expelled(index_)) return;
   const auto report = domains_->report(d.domain());
   const auto role = report ? report->role : domain_role::outside;
+  if (role == domain_role::member && report->introduces && !report->expelled.empty() && !report->has_ended_key)
+    if (auto own = parts_.domains->enrolment_of(d.domain())) // newcomers need an invitation with the rotated key
+      run_.domain->keys = std::move(own->keys);
   if (enters_ && (role == domain_role::outside || role == domain_role::expelled)) {
     const bool knows_key = !liar_ || liar_->behaviour != byzantine_behaviour::forge;
     if (run_.what.limits == limit_sizes::tiny && alive())

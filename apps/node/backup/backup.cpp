@@ -392,7 +392,8 @@ std::string what_a_backup_lacks(const fs::path& backup, const std::optional<erro
     text += "  - Stored files. Other members copy their replicas "
             "here again. Get and put again what this node had put.\n";
   if (without_bans)
-    text += "  - Later bans, because the node's old data cannot be read (" + printable(to_string(*without_bans)) +
+    text += "  - Later bans and rotations of pre-shared keys, because the node's old data cannot be read (" +
+            printable(to_string(*without_bans)) +
             "). If you still have that data or a later backup, remove this directory, and restore with --bans-from.\n";
   return text +
          "  - Plug-ins, the passphrase and other files that the configuration names. Bring them before the start.\n"

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/store/database.hpp"
 #include "hanse/crypto/keys/internal/key_text.hpp"
+#include "hanse/domains/domain_effects.hpp"
 #include "hanse/node/config/node_config.hpp"
 #include "hanse/protocols/routing/advert_store.hpp"
 #include "hanse/text/text_file.hpp"
@@ -48,11 +49,12 @@ expected<std::vector<record>> read_bans(const fs::path& place, const fs::path& b
   std::set<identity> banned;
   for (const auto& [id, trust] : config.trust)
     if (trust == trust_banned) banned.insert(id);
-  std::vector<record> known_nodes;
+  std::vector<record> known_nodes, of_expulsions;
   const auto file = (is_backup ? place : config.data_path()) / "node.db";
   HANSE_TRY(const auto damaged, database::inspect(file, [&](const std::vector<record>& batch) -> expected<unit> {
               for (const auto& r : batch) {
                 if (r.table == known_nodes_table) known_nodes.push_back(r);
+                if (r.table == domain_key_table || r.table == expelled_table) of_expulsions.push_back(r);
                 if (r.table != advert_table || r.key.size() <= identity::size_bytes || r.value.size() != 1) continue;
                 HANSE_TRY(const auto id, identity::decode(byte_view{r.key}.last(identity::size_bytes)));
                 HANSE_TRY(const auto ban, record_of_ban(id));
@@ -60,11 +62,12 @@ expected<std::vector<record>> read_bans(const fs::path& place, const fs::path& b
               }
               return ok();
             }));
-  if (std::ranges::count(damaged, advert_table, &record::table) +
-          std::ranges::count(damaged, known_nodes_table, &record::table) >
-      0)
-    return error{errc::bad_checksum, file.string() + " has damaged rows among the trust levels or the peers"};
+  for (const auto table : {advert_table, known_nodes_table, domain_key_table, expelled_table})
+    if (std::ranges::contains(damaged, table, &record::table))
+      return error{errc::bad_checksum,
+                   file.string() + " has damaged rows among the trust levels, the peers or the keys"};
   auto records = internal::forgettings_in(known_nodes);
+  records.append_range(of_expulsions);
   for (const auto& id : banned) {
     HANSE_TRY(records.emplace_back(), record_of_ban(id));
   }

@@ -1,6 +1,6 @@
-// Carries the bans that a node has made since a backup, and the peers that it has forgotten, into the restored node.
-// Otherwise a restore would admit a peer that the operator has shut out. A ban that was lifted since the backup comes
-// back, which is safe.
+// Carries the bans that a node has made since a backup, the peers that it has forgotten or expelled, and the
+// pre-shared keys that it has rotated, into the restored node. Otherwise a restore would admit a peer that the operator
+// has shut out. A ban that was lifted since the backup comes back, which is safe.
 #pragma once
 
 #include "hanse/transport/router/router_scope.hpp"

@@ -1,9 +1,11 @@
 #include "hanse/node/commands/names.hpp"
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/name_bindings.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
 
 #include <algorithm>
+#include <format>
 #include <set>
 
 namespace hanse::app {
@@ -19,6 +21,10 @@ struct name_match {
   bool has_ended = false;
 };
 using namesakes = std::vector<name_match>;
+
+name_match match_of(const engine_info& e, standing rank) {
+  return {"engine", e.id, rank, e.node, e.version, e.protocols.empty() || !e.is_present};
+}
 
 /// Whether `winner` is clearly meant rather than `other`. `preferred` is "node" or "engine".
 bool outranks(const name_match& winner, const name_match& other, std::string_view preferred) {
@@ -92,8 +98,43 @@ expected<unit> add_topics_called(const node_parts& n, const std::string& name, n
   return ok();
 }
 
-expected<identity> resolve_any(const node_parts& n, const std::string& text, std::string_view preferred) {
-  if (is_identity_text(text)) return identity::parse(text);
+/// Adds the engines that a bare name means. If the name is bound, only the engines of one node count, and nothing else
+/// does while these are down. An engine of this node always counts, because its operator has started it.
+expected<unit> add_engines_called(const node_parts& n, const std::string& name, const std::vector<engine_info>& engines,
+                                  const std::map<identity, standing>& ranks, bool follows_binding, namesakes& found) {
+  const auto is_own = [&name](const engine_info& e) { return e.local && e.name == name; };
+  auto bound = follows_binding && std::ranges::none_of(engines, is_own) ? binding_of(*n.node, name) : std::nullopt;
+  if (const auto moved = bound ? std::ranges::find(engines, bound->engine, &engine_info::id) : engines.end();
+      moved != engines.end())
+    bound->node = moved->node;
+  namesakes called;
+  std::string of_strangers;
+  for (const auto& e : engines) {
+    if (e.name != name || (bound && e.node != bound->node)) continue;
+    if (const auto rank = standing_of(e, ranks); rank != standing::stranger)
+      called.push_back(match_of(e, rank));
+    else if (!e.protocols.empty())
+      of_strangers = to_string(e.id) + " on the node " + to_short_string(e.node);
+  }
+  if (bound && called.empty())
+    return error{errc::not_found,
+                 std::format("{0} means an engine on {1}, which does not run or is no longer known here; start it, "
+                             "write NODE/{0} for another one, or free the name with `hanse forget {0}`",
+                             name,
+                             bound->node == n.node->id() ? "this node" : "the node " + to_short_string(bound->node))};
+  if (bound && std::ranges::all_of(called, &name_match::has_ended)) found.clear();
+  found.append_range(called);
+  if (found.empty() && !of_strangers.empty())
+    return error{errc::not_found, "only a stranger has an engine called " + name + ": " + of_strangers +
+                                      "; add that node with `hanse add`, or name the engine by its identity"};
+  return ok();
+}
+
+enum class wanted_kind : std::uint8_t { rather_node, rather_engine, only_engine };
+
+expected<identity> resolve_any(const node_parts& n, const std::string& text, wanted_kind wanted) {
+  const auto slash = text.find('/');
+  if (slash == text.npos && is_identity_text(text)) return identity::parse(text);
   const auto& self = n.node->id();
   HANSE_TRY(const auto peers, n.node->peers());
   HANSE_TRY(const auto ranks, standings_of(n, peers));
@@ -106,29 +147,30 @@ expected<identity> resolve_any(const node_parts& n, const std::string& text, std
     return nodes;
   };
 
-  auto found = nodes_called(text);
-  HANSE_CHECK(add_domains_called(n, text, found));
-  HANSE_CHECK(add_topics_called(n, text, found));
-  identity host;
-  const auto slash = text.find('/');
-  if (slash != text.npos) {
-    const auto name = text.substr(0, slash);
-    const auto node = choose_namesake(nodes_called(name), name, "node", "`hanse peers`");
-    if (!node && node.code() != errc::not_found) return node.error();
-    if (node) host = *node;
+  namesakes found;
+  if (wanted != wanted_kind::only_engine) {
+    found = nodes_called(text);
+    HANSE_CHECK(add_domains_called(n, text, found));
+    HANSE_CHECK(add_topics_called(n, text, found));
   }
-  std::string of_strangers;
-  for (const auto& e : engines) {
-    if (slash == text.npos ? e.name != text : e.node != host || e.name != text.substr(slash + 1)) continue;
-    if (const auto rank = standing_of(e, ranks); rank != standing::stranger || slash != text.npos)
-      found.push_back({"engine", e.id, rank, e.node, e.version, e.protocols.empty()});
-    else if (!e.protocols.empty())
-      of_strangers = to_string(e.id) + " on the node " + to_short_string(e.node);
-  }
-  if (found.empty() && !of_strangers.empty())
-    return error{errc::not_found, "only a stranger has an engine called " + text + ": " + of_strangers +
-                                      "; add that node with `hanse add`, or name the engine by its identity"};
-  return choose_namesake(found, text, "engine, node, domain or topic", "`hanse engines` and `hanse peers`", preferred);
+  const auto first = text.substr(0, slash);
+  const auto host = slash == text.npos        ? errc::not_found
+                    : is_identity_text(first) ? identity::parse(first)
+                                              : choose_namesake(nodes_called(first), first, "node", "`hanse peers`");
+  if (!host && host.code() != errc::not_found) return host.error();
+  const bool binds = !host && wanted != wanted_kind::rather_node;
+  if (!host) HANSE_CHECK(add_engines_called(n, text, engines, ranks, binds, found));
+  for (const auto& e : engines)
+    if (host && e.node == *host && e.name == text.substr(slash + 1))
+      found.push_back(match_of(e, standing_of(e, ranks)));
+  HANSE_TRY(
+      const auto id,
+      choose_namesake(found, text, wanted == wanted_kind::only_engine ? "engine" : "engine, node, domain or topic",
+                      "`hanse engines` and `hanse peers`", wanted == wanted_kind::rather_node ? "node" : "engine"));
+  if (const auto e = std::ranges::find(engines, id, &engine_info::id);
+      binds && e != engines.end() && !e->protocols.empty())
+    bind_name(*n.node, text, {e->node, id});
+  return id;
 }
 
 } // namespace
@@ -155,11 +197,15 @@ standing standing_of(const engine_info& engine, const std::map<identity, standin
 }
 
 expected<identity> resolve_node(const node_parts& n, const std::string& text) {
-  return resolve_any(n, text, "node");
+  return resolve_any(n, text, wanted_kind::rather_node);
 }
 
 expected<identity> resolve(const node_parts& n, const std::string& text) {
-  return resolve_any(n, text, "engine");
+  return resolve_any(n, text, wanted_kind::rather_engine);
+}
+
+expected<identity> resolve_engine(const node_parts& n, const std::string& text) {
+  return resolve_any(n, text, wanted_kind::only_engine);
 }
 
 expected<identity> resolve_domain(const node_parts& n, const std::string& text) {

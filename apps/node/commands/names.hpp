@@ -20,7 +20,9 @@ expected<std::map<identity, standing>> standings_of(const node_parts& n, const s
 standing standing_of(const engine_info& engine, const std::map<identity, standing>& nodes);
 
 /// Finds an identity by its text, NODE/ENGINE, or the name of an engine (local ones first), node, domain or topic.
+/// An engine's bare name is then bound to that engine's node (actors/name_bindings.hpp).
 expected<identity> resolve(const node_parts& n, const std::string& text);
+expected<identity> resolve_engine(const node_parts& n, const std::string& text); ///< the same, among engines only
 
 /// Like `resolve`, but a node and its engine of the same name mean the node.
 expected<identity> resolve_node(const node_parts& n, const std::string& text);

@@ -8,11 +8,14 @@
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/node/commands/engine_names.hpp"
 #include "hanse/node/commands/last_copies.hpp"
+#include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/rule_entries.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/hosting/engine_host.hpp"
 #include "hanse/node/objects/failed_messages.hpp"
 #include "hanse/text/text_table.hpp"
 
+#include <format>
 #include <sys/resource.h>
 #include <thread>
 
@@ -352,8 +355,65 @@ expected<unit> examine_callers(const node_parts& n, node_findings& findings) {
   return ok();
 }
 
+/// Returns the name of a peer with its identity, which commands take.
+std::string peer_in_words(const std::vector<peer_info>& peers, const identity& id) {
+  const auto peer = std::ranges::find(peers, id, &peer_info::id);
+  return peer == peers.end() || peer->name.empty() ? to_string(id) : std::format("{} ({})", peer->name, to_string(id));
+}
+
+/// Anybody can cause a refusal, so it is only a hint. When it no longer happens, it becomes a note, and then ends.
+expected<unit> examine_refusals(const node_parts& n, const std::vector<peer_info>& peers, node_findings& findings) {
+  constexpr std::uint64_t recent_us = 60'000'000, remembered_us = 60 * recent_us;
+  const auto refusals = n.node->services().refusals();
+  if (refusals.empty()) return ok();
+  HANSE_TRY(auto names, names_by_identity(n));
+  for (const auto& r : refusals) {
+    const auto age_us = n.node->services().now_us() - r.last_us;
+    if (age_us > remembered_us) continue;
+    const bool is_here = r.by == n.node->id();
+    const auto other = peer_in_words(peers, is_here ? r.of : r.by);
+    const auto target = names[r.destination].empty() ? to_string(r.destination) : names[r.destination];
+    auto says = std::format("{} has refused {} of {} {} times, last {} ago", is_here ? "this node" : other,
+                            r.destination ? "calls" : "to relay links", is_here ? other : "this node", r.count,
+                            duration_text(age_us));
+    if (r.destination) says = target + " at " + says;
+    if (!r.why.empty()) says += ": " + printable(r.why);
+    const auto advice =
+        std::format("If that should work, run `hanse add {}` {}{}.", to_string(r.of), is_here ? "here" : "at that node",
+                    r.destination ? ". If the engine states a rule, change that rule instead" : "");
+    const auto subject =
+        to_short_string(is_here ? r.of : r.by) + (is_here ? " at " : " for ") + (r.destination ? target : "relay");
+    const auto found = finding("refused", false, std::move(says), advice, subject);
+    findings.push_back(age_us > recent_us ? as_note(found) : as_hint(found));
+  }
+  return ok();
+}
+
+/// An expulsion by another node changes nothing that this node's operator has written, so the operator must decide.
+expected<unit> examine_expelled(const node_parts& n, const node_config& config, const std::vector<peer_info>& peers,
+                                node_findings& findings) {
+  HANSE_TRY(const auto domains, n.domains->summaries());
+  std::set<identity> expelled;
+  for (const auto& d : domains)
+    if (d.role == domain_role::member) expelled.insert(d.expelled.begin(), d.expelled.end());
+  const auto report = [&](const identity& node, const std::string& entry, const std::string& advice) {
+    findings.push_back(as_hint(finding("expelled", false,
+                                       peer_in_words(peers, node) + " was expelled, but " + entry + " still admits it",
+                                       advice, to_short_string(node) + ' ' + entry)));
+  };
+  for (const auto& p : peers)
+    if (p.is_added && expelled.contains(p.id))
+      report(p.id, "the list of added peers",
+             "Run `hanse forget " + to_string(p.id) + "`, or delete it from \"peers\".");
+  std::erase_if(expelled, [&n](const identity& node) { return n.node->services().expelled->covers(node, {}); });
+  HANSE_TRY(const auto rules, rules_that_list(n, config, expelled));
+  for (const auto& [node, rule] : rules)
+    report(node, rule, R"(Remove it from "identities". An entry in "members" would end with the membership.)");
+  return ok();
+}
+
 /// Names the domains of which this node lacks a part.
-expected<unit> examine_domains(const node_parts& n, node_findings& findings) {
+expected<unit> examine_domains(const node_parts& n, const std::vector<peer_info>& peers, node_findings& findings) {
   HANSE_TRY(const auto domains, n.domains->reports());
   for (const auto& d : domains) {
     const auto name = d.name.empty() ? to_short_string(d.domain) : d.name;
@@ -370,6 +430,10 @@ expected<unit> examine_domains(const node_parts& n, node_findings& findings) {
     if (!d.has_key && d.auth == auth_mechanism::psk && d.introduces)
       report("this introducer admits nobody, because it lacks the pre-shared key",
              "Run `hanse domain publish` here with --psk-file.");
+    for (const auto& introducer : d.introducers_without_key)
+      report("the introducer " + peer_in_words(peers, introducer) + " has not confirmed the rotated pre-shared key",
+             "Start that node, and it gets the key. If it runs Hanse 0.10, it still admits by the old key, so upgrade "
+             "it or give it the key file.");
     if (d.awaits_history)
       report("this introducer has lost its data, and admits nobody until it has the domain's history",
              "Start a member, or `hanse domain import` a member's file here. If the domain is new, run `hanse domain "
@@ -610,7 +674,9 @@ expected<doctor_request::reply> doctor(const node_parts& n, const node_config& c
   examine_peers(peers, findings);
   examine_paths(n, peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
-  HANSE_CHECK(examine_domains(n, findings));
+  HANSE_CHECK(examine_refusals(n, peers, findings));
+  HANSE_CHECK(examine_expelled(n, config, peers, findings));
+  HANSE_CHECK(examine_domains(n, peers, findings));
   HANSE_CHECK(examine_backlogs(n, findings));
   HANSE_CHECK(examine_order(n, findings));
   HANSE_CHECK(examine_topics(n, peers, findings));

@@ -3,6 +3,7 @@
 #include "hanse/control/requests/lace_graph.hpp"
 #include "hanse/node/commands/last_copies.hpp"
 #include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/rule_entries.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/config/domain_file.hpp"
 
@@ -155,12 +156,16 @@ expected<domain_status_request::reply> domain_status(const node_parts& n, const 
 /// Only a member invites, because the keys of another node may be wrong.
 expected<domain_invite_request::reply> domain_invite(const node_parts& n, const domain_invite_request& r) {
   HANSE_TRY(const auto domain, resolve_domain(n, r.domain));
+  const auto own = n.domains->enrolment_of(domain); // it reads the key file again, which may have a newer key
   HANSE_TRY(const auto report, n.domains->report(domain));
   if (report.role != domain_role::member)
     return error{errc::not_found, "this node is not in that domain; ask one of its members"};
-  HANSE_TRY(const auto own, n.domains->enrolment_of(domain));
-  const invitation invited{own.advert, own.keys, own.moved_introducers};
-  const bool lacks_key = report.auth == auth_mechanism::psk && own.keys.empty();
+  if (!own) return own.error();
+  if (report.has_ended_key)
+    return error{errc::stale,
+                 "an expulsion has ended this node's pre-shared key; ask an introducer for the invitation"};
+  const invitation invited{own->advert, own->keys, own->moved_introducers};
+  const bool lacks_key = report.auth == auth_mechanism::psk && own->keys.empty();
   domain_invite_request::reply reply{.domain = domain, .ticket = text_to_join(invited)};
   if (!lacks_key) reply.invitation = to_string(invited);
   return reply;
@@ -181,6 +186,7 @@ expected<domain_rotated_request::reply> domain_rotated(const node_parts& n, cons
     if (std::ranges::none_of(rotated, is_known)) continue;
     const bool has_new_key = is_known(rotated.front());
     auto& listed = reply.domains.emplace_back(rotated_domain{d.domain, d.name, has_new_key});
+    listed.passes_on = has_new_key && d.introduces;
     for (const auto& id : d.introducers)
       if (id != n.node->id() || !has_new_key) listed.needed_by.push_back({id, name_of(n, id)});
   }
@@ -264,8 +270,14 @@ expected<removed_member> preview_of_removal(const node_parts& n, const member_to
   return removed;
 }
 
-/// A removed member must not go on calling this node's engines only because the operator once added it.
-expected<removed_member> forget_removed(const node_parts& n, removed_member removed) {
+/// Lists what the removal has ended. The member must not go on calling only because the operator once added it.
+expected<removed_member> finish_removal(const node_parts& n, const node_config& config, const member_to_remove& r,
+                                        removed_member removed) {
+  HANSE_TRY(const auto report, n.domains->report(removed.domain));
+  if (report.auth == auth_mechanism::psk) removed.rotated = true;
+  HANSE_TRY(const auto rules, rules_that_list(n, config, {removed.member}));
+  for (const auto& [node, rule] : rules) removed.ended_entries.push_back(rule);
+  if (r.keep_added) return removed;
   const auto forgotten = n.node->forget(removed.member);
   if (forgotten) removed.forgotten = true;
   if (forgotten || forgotten.code() == errc::not_found) return removed;
@@ -273,7 +285,7 @@ expected<removed_member> forget_removed(const node_parts& n, removed_member remo
                                     to_string(forgotten.error()) + "); run `hanse forget`"};
 }
 
-expected<removed_member> domain_expel(const node_parts& n, const domain_expel_request& r) {
+expected<removed_member> domain_expel(const node_parts& n, const node_config& config, const domain_expel_request& r) {
   if (r.erase_content && !r.force)
     return error{errc::bad_value, "the replicas of that member may be the last copies of its files; add --force to "
                                   "erase them"};
@@ -281,17 +293,18 @@ expected<removed_member> domain_expel(const node_parts& n, const domain_expel_re
   if (r.preview) return removed;
   HANSE_CHECK(n.domains->expel(removed.domain, removed.member, r.erase_content));
   removed.done = "expel";
-  return r.keep_added ? removed : forget_removed(n, removed);
+  return finish_removal(n, config, r, std::move(removed));
 }
 
 /// Gives the place of a member to another identity, because its key was lost or stolen.
-expected<removed_member> domain_replace(const node_parts& n, const domain_replace_request& r) {
+expected<removed_member> domain_replace(const node_parts& n, const node_config& config,
+                                        const domain_replace_request& r) {
   HANSE_TRY(auto removed, preview_of_removal(n, r));
   HANSE_TRY(const auto successor, identity::parse(r.successor));
   if (r.preview) return removed;
   HANSE_CHECK(n.domains->replace(removed.domain, removed.member, successor));
   removed.done = "replace";
-  return r.keep_added ? removed : forget_removed(n, removed);
+  return finish_removal(n, config, r, std::move(removed));
 }
 
 expected<domain_done> domain_promote(const node_parts& n, const domain_promote_request& r) {
@@ -366,7 +379,7 @@ expected<domain_checkpoint_request::reply> domain_checkpoint(const node_parts& n
 
 } // namespace
 
-command_table domain_commands(const node_parts& n, const node_life& life) {
+command_table domain_commands(const node_parts& n, const node_config& config, const node_life& life) {
   return {serve<domain_create_request>(domain_create, n),
           serve<domain_join_request>(domain_join, n, life),
           serve<domain_enter_request>(domain_enter, n),
@@ -379,9 +392,9 @@ command_table domain_commands(const node_parts& n, const node_life& life) {
           serve<domain_find_request>(domain_find, n),
           serve<domain_leave_request>(domain_leave, n),
           serve<domain_assume_current_request>(domain_assume_current, n),
-          serve<domain_expel_request>(domain_expel, n),
+          serve<domain_expel_request>(domain_expel, n, config),
           serve<domain_promote_request>(domain_promote, n),
-          serve<domain_replace_request>(domain_replace, n),
+          serve<domain_replace_request>(domain_replace, n, config),
           serve<domain_upgrade_request>(domain_upgrade, n),
           serve<domain_checkpoint_request>(domain_checkpoint, n)};
 }

@@ -3,6 +3,7 @@
 #include "hanse/actors/durable/internal/last_answers.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/name_bindings.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/node/commands/names.hpp"
@@ -59,6 +60,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
   forget_replaced_states(h.node(), e.id);
   if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(h.keys().remove(moved_note_of(e.key_file)));
   HANSE_CHECK(remove_key_left_by_0_3(h, e));
+  unbind_names(h.node(), e.id);
   return h.records().remove(e.id);
 }
 

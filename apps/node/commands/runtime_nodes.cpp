@@ -1,6 +1,7 @@
 // The control commands about the node, its peers, and the engines that it knows.
 #include "hanse/node/commands/runtime_nodes.hpp"
 
+#include "hanse/actors/name_bindings.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/node/commands/await_disk.hpp"
 #include "hanse/node/commands/names.hpp"
@@ -91,7 +92,9 @@ expected<peers_request::reply> peers(const node_parts& n, const peers_request& r
 
 /// Lists the engines that the node knows, local ones first.
 expected<engines_request::reply> engines(const node_parts& n, const engines_request& r) {
+  HANSE_TRY(const auto meant, r.called ? resolve_engine(n, *r.called) : identity{});
   HANSE_TRY(auto known, n.node->engines());
+  if (meant) std::erase_if(known, [&meant](const engine_info& e) { return e.id != meant; });
   std::ranges::stable_sort(known, std::greater{}, &engine_info::local);
   if (r.count && *r.count < known.size()) known.resize(*r.count);
   HANSE_TRY(const auto local, n.node->local_engines());
@@ -121,23 +124,35 @@ expected<engines_request::reply> engines(const node_parts& n, const engines_requ
 }
 
 expected<add_request::reply> add(const node_parts& n, const add_request& r) {
-  HANSE_TRY(const auto known, parse_ticket(r.ticket));
-  const auto& advert = known.value;
-  if (const auto fits = internal::check_release(advert); !fits)
-    return error{fits.code(), fits.error().detail + ", and add the ticket that it prints then"};
+  if (const auto given = parse_ticket(r.ticket))
+    if (const auto fits = internal::check_release(given->value); !fits)
+      return error{fits.code(), fits.error().detail + ", and add the ticket that it prints then"};
   HANSE_TRY(const auto before, n.node->peers());
-  HANSE_CHECK(n.node->add(r.ticket));
+  HANSE_TRY(const auto id, n.node->add(r.ticket));
   HANSE_CHECK(await_disk(n));
-  const bool is_fresh = std::ranges::none_of(before, [&](const auto& p) { return p.id == advert.node && p.is_added; });
-  return add_request::reply{advert.node, advert.name, without_weights(advert.addresses), is_fresh};
+  HANSE_TRY(const auto after, n.node->peers());
+  const auto found = std::ranges::find(after, id, &peer_info::id);
+  const auto added = found == after.end() ? peer_info{} : *found;
+  const bool is_fresh = std::ranges::none_of(before, [&](const auto& p) { return p.id == id && p.is_added; });
+  return add_request::reply{id, added.name, without_weights(added.addresses), is_fresh};
 }
 
+/// Forgets a peer with the names that are bound to its engines, or else only a name.
 expected<forget_request::reply> forget(const node_parts& n, const forget_request& r) {
-  HANSE_TRY(const auto id, resolve_node(n, r.who));
-  HANSE_CHECK(n.node->forget(id));
+  const auto id = resolve_node(n, r.who);
+  HANSE_TRY(const auto before, n.node->peers());
+  const bool is_peer = id && std::ranges::contains(before, *id, &peer_info::id);
+  if (const auto bound = binding_of(*n.node, r.who); bound && !is_peer) {
+    unbind_names(*n.node, bound->engine);
+    HANSE_CHECK(await_disk(n));
+    return forget_request::reply{bound->engine, r.who};
+  }
+  if (!id) return id.error();
+  HANSE_CHECK(n.node->forget(*id));
+  unbind_names(*n.node, *id);
   HANSE_TRY(const auto peers, n.node->peers());
-  const bool is_known = std::ranges::any_of(peers, [&id](const peer_info& p) { return p.id == id && p.is_known; });
-  return forget_request::reply{id, name_of(n, id), is_known};
+  const bool is_known = std::ranges::any_of(peers, [&id](const peer_info& p) { return p.id == *id && p.is_known; });
+  return forget_request::reply{*id, name_of(n, *id), is_known};
 }
 
 expected<trust_request::reply> trust(const node_parts& n, const trust_request& r) {

@@ -11,14 +11,38 @@ namespace hanse::app {
 
 namespace {
 
-/// Asks for a route first, because that costs much less than an explanation.
-expected<bool> is_unknown_destination(const node_parts& n, const identity& destination) {
+expected<route> route_to(const node_parts& n, const identity& destination) {
   const auto& core = *n.node->core();
   route_request request;
   request.destination = destination;
-  if (internal::ask<route>(core, core.router, resolve_atom_v, request).code() != errc::no_route) return false;
+  return internal::ask<route>(core, core.router, resolve_atom_v, request);
+}
+
+/// Asks for a route first, because that costs much less than an explanation.
+expected<bool> is_unknown_destination(const node_parts& n, const identity& destination) {
+  if (route_to(n, destination).code() != errc::no_route) return false;
   HANSE_TRY(const auto why, n.node->why(destination));
   return why.kind == destination_kind::unknown;
+}
+
+/// Fails if access control has refused a one-way message that has left at `since_us`. The receiver's node tells that
+/// in a note, which arrives before its answer to a later ping. A node without a link, or a slow one, is not awaited.
+expected<unit> check_was_admitted(const node_parts& n, const node_life& life, const identity& destination,
+                                  std::uint64_t since_us) {
+  constexpr std::chrono::milliseconds ping_timeout{1000};
+  constexpr std::size_t members_asked_max = 3;
+  const auto way = route_to(n, destination);
+  if (!way || way->next_hop == destination) return ok();
+  auto receivers = way->members.empty() ? std::vector{*way} : way->members;
+  receivers.resize(std::min(receivers.size(), members_asked_max));
+  for (const auto& to : receivers)
+    if (to.what == route::kind::remote && to.by.carrier.empty() && to.next_hop)
+      (void)wait_for(*n.node, life, ping_to(to.next_hop, 0), ping_timeout); // only the note counts
+  for (const auto& r : n.node->services().refusals())
+    if (r.of == n.node->id() && r.destination == destination && r.last_us >= since_us)
+      return error{errc::permission_denied, "the node " + to_short_string(r.by) +
+                                                " has refused the message; `hanse node doctor` there says why"};
+  return ok();
 }
 
 /// Returns the idempotency key that stands for a script's key. All scripts send as the node, so the name of each one
@@ -71,6 +95,7 @@ expected<send_request::reply> send_message(const node_parts& n, const node_life&
   if (is_unknown) // it may be a domain that others know; the message waits
     compat::anon_send(n.domains->handle(), find_domain_atom_v, sent.destination);
   const auto began = steady_now();
+  const auto began_us = n.node->services().now_us();
   auto ended = wait_for_answer_or_fault(*n.node, life, std::move(p), std::chrono::milliseconds{r.timeout_ms});
   if (!ended || ended->fault) {
     const bool is_of_handler = ended && outcome_of(*ended->fault) == request_outcome::failed;
@@ -81,6 +106,7 @@ expected<send_request::reply> send_message(const node_parts& n, const node_life&
   auto& a = *ended;
   const auto results = take_results(*n.node->core()->proxies, a);
   sent.elapsed_us = static_cast<std::uint64_t>((steady_now() - began) / std::chrono::microseconds{1});
+  if (!r.expect_reply && !r.reliable) HANSE_CHECK(check_was_admitted(n, life, sent.destination, began_us));
   sent.id = std::to_string(a.id);
   if (r.reliable) sent.acknowledged = a.acknowledged || r.expect_reply;
   if (r.expect_reply) HANSE_CHECK(add_results(sent, results.view(), as_msgpack, r.exact_reply));

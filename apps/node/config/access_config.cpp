@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include <format>
+
 namespace hanse::app {
 namespace {
 
@@ -9,15 +11,25 @@ nlohmann::json json_of_callers(const caller_set& set) {
   auto j = nlohmann::json::object();
   if (set.is_anybody) j["anybody"] = true;
   for (const auto& id : set.identities) j["identities"].push_back(to_string(id));
-  if (set.domain) j.update({{"members_of", to_string(set.domain)}, {"level", set.level_max}});
+  // An engine may move to a node of 0.10. That would skip "members", and admit all members for "members_of".
+  if (set.domain)
+    j.update({{set.members ? "some_members_of" : "members_of", to_string(set.domain)}, {"level", set.level_max}});
+  for (const auto& id : set.members.value_or(std::vector<identity>{})) j["members"].push_back(to_string(id));
   return j;
 }
 
 expected<caller_set> stored_caller_set(const nlohmann::json& j) {
   caller_set set;
-  if (j.contains("members_of")) {
-    HANSE_TRY(const auto domain, identity::parse(j.at("members_of").get<std::string>()));
-    set = caller_set::members_of(domain, j.at("level").get<std::uint8_t>());
+  const bool lists_members = j.contains("some_members_of");
+  if (const auto* key = lists_members ? "some_members_of" : "members_of"; j.contains(key)) {
+    HANSE_TRY(const auto domain, identity::parse(j.at(key).get<std::string>()));
+    set = lists_members ? caller_set::members_among(domain, {}) : caller_set::members_of(domain);
+    set.level_max = j.at("level").get<std::uint8_t>();
+  }
+  if (lists_members) {
+    for (const auto& text : j.value("members", std::vector<std::string>{})) {
+      HANSE_TRY(set.members->emplace_back(), identity::parse(text));
+    }
   }
   set.is_anybody = j.value("anybody", false);
   for (const auto& text : j.value("identities", std::vector<std::string>{})) {
@@ -26,20 +38,29 @@ expected<caller_set> stored_caller_set(const nlohmann::json& j) {
   return set;
 }
 
+std::vector<identity> read_caller_identities(object_reader& in, const char* key, std::string_view of) {
+  std::vector<identity> all;
+  for (const auto& text : in.texts(key))
+    if (const auto id = identity::parse(text))
+      all.push_back(*id);
+    else
+      in.problem(key, std::format("expected the identity of {}, found \"{}\"", of, text));
+  return all;
+}
+
 } // namespace
 
 caller_set read_caller_set(object_reader& in, const domain_finder& find_domain) {
   caller_set set;
   set.is_anybody = in.flag("anybody");
-  for (const auto& text : in.texts("identities"))
-    if (const auto id = identity::parse(text))
-      set.identities.push_back(*id);
-    else
-      in.problem("identities", "expected the identity of an engine, node or group, found \"" + text + '"');
+  set.identities = read_caller_identities(in, "identities", "an engine, node or group");
+  const bool lists_members = in.has("members");
+  if (auto members = read_caller_identities(in, "members", "a node"); lists_members) set.members = std::move(members);
   const auto domain = in.text("members_of");
   set.level_max = static_cast<std::uint8_t>(in.count("level", 0, set.level_max, set.level_max));
   if (domain.empty()) {
     if (set.level_max != caller_set{}.level_max) in.problem("level", "a level needs a domain in \"members_of\"");
+    if (set.members) in.problem("members", "members need a domain in \"members_of\"");
   } else if (const auto id = find_domain(domain)) {
     set.domain = *id;
   } else {

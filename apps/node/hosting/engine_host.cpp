@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
+#include "hanse/actors/name_bindings.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/config/access_config.hpp"
@@ -15,6 +16,8 @@ engine_host::engine_host(std::filesystem::path directory, const engine_key_files
 expected<unit> engine_host::open(hanse::node& n) {
   node_ = &n;
   HANSE_CHECK(records_.open());
+  for (const auto& [id, e] : records_.all()) // a release before 0.11 has bound no names
+    if (e.place == engine_place::here && !binding_of(n, e.name)) bind_name(n, e.name, {n.id(), id});
   return keys_.copies().start(*n.core());
 }
 
@@ -52,6 +55,7 @@ void engine_host::note_start(const identity& engine, const expected<unit>& start
   std::erase_if(failed_starts_,
                 [&](const auto& entry) { return entry.first == engine || !records_.find(entry.first); });
   if (!started) failed_starts_.emplace(engine, started.error());
+  if (const auto e = records_.find(engine); e && started) bind_name(*node_, e->name, {node_->id(), engine});
 }
 
 error engine_host::failed_start_of(const identity& engine) const {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TypeVar
 
 AnyError = TypeVar("AnyError", bound="Error")
@@ -13,6 +14,7 @@ class Error(Exception):
     _outcome = "in_doubt"
 
     def __init__(self, code: str, detail: str = ""):
+        detail = re.sub("(?i)(hinvite1)[0-9a-z]+", r"\1…", str(detail))  # an invitation is a secret, also in the wrong place
         super().__init__(f"{code}: {detail}" if detail else code)
         self.code = code
         self.detail = detail

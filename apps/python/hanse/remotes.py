@@ -267,7 +267,7 @@ class Routes:
                     raise Error(search.failure.code, search.failure.detail)
                 if not search.route or not search.route.holds:
                     try:
-                        search.route = await self._find(await caller._connected(), remote._engine, remote._protocol, search.route)
+                        search.route = await self._find(await caller._connected(), remote._engine, remote._protocol)
                     except Error as e:
                         search.failure = Error(e.code, e.detail)  # without the traceback, which would keep `remote` alive
                         raise
@@ -275,7 +275,7 @@ class Routes:
         finally:
             search.callers -= 1
 
-    async def _find(self, session: Session, wanted: Any, protocol: str, before: _Route | None) -> _Route:
+    async def _find(self, session: Session, wanted: Any, protocol: str) -> _Route:
         if wanted == "":
             raise BadValue("bad_value", "the engine's name is empty; give an identity, a name or an address")
         own = self._own(wanted)
@@ -289,7 +289,7 @@ class Routes:
             return _Route(session, wanted, protocol)
         if wanted.startswith("hengine1"):
             wanted = (await self._link.look("dial_engine", address=wanted))["identity"]
-        found = await self._listed(wanted, protocol, before.identity if before else "")
+        found = await self._listed(wanted, protocol)
         return _Route(session, found["identity"], protocol or found["protocols"][0])
 
     def _own(self, wanted: str | OwnEngine) -> OwnEngine | None:
@@ -302,46 +302,46 @@ class Routes:
         latest = self._named.get(name)
         return latest if latest and latest._link is self._link and latest.protocols and not latest._failure else None
 
-    async def _listed(self, wanted: str, protocol: str, before: str) -> Line:
+    async def _listed(self, wanted: str, protocol: str) -> Line:
         began = self._link.loop.time()
         deadline, may_look_up = began + ADVERT_SECONDS, is_identity(wanted)
         while True:
-            called = [e for e in await self._link.list_all("engines", "engines") if wanted in (e["identity"], e["name"])]
-            listed = [e for e in called if wanted == e["identity"] or e.get("standing") != STRANGER]  # anybody can take a name
-            best = _best_of(listed, before) if listed else None
             is_late = self._link.loop.time() > deadline
-            if best and (best["protocols"] or protocol and is_late):  # an engine without protocols has ended, or only calls
-                return best
-            if may_look_up and not listed and self._link.loop.time() > began + FLOOD_SECONDS:
+            try:
+                found = await self._called(wanted)
+            except Error as e:
+                if is_late or e.code != "not_found":
+                    raise
+                found = None
+            if found and (found["protocols"] or protocol and is_late):  # an engine without protocols has ended, or only calls
+                return found
+            if may_look_up and not found and self._link.loop.time() > began + FLOOD_SECONDS:
                 may_look_up = False
                 with contextlib.suppress(Error):  # a large network has no flood; the next list shows what the ping has found
                     await self._link.ask("ping", destination=wanted)
                 continue
             if is_late and protocol and is_identity(wanted):  # an engine is not listed for those who may not call it
                 return {"identity": wanted}
-            if is_late and called and not listed:
-                raise Error("not_found", f"only a stranger has an engine called {wanted}: {called[0]['identity']}; "
-                                         "add that node with `hanse add`, or name the engine by its identity")
             if is_late:
                 advice = ", or name a protocol" if is_identity(wanted) else ""
                 raise Error("not_found", f"no engine {wanted} is known here; see `hanse engines`{advice}")
             await asyncio.sleep(0.05)
 
-
-def _best_of(namesakes: list[Line], before: str) -> Line:
-    """Of engines with one name, prefers those of the closest nodes, then one that runs, the one called before, and the newest."""
-
-    def rank(e: Line) -> tuple[int, bool, bool, bool]:
-        return -e.get("standing", 0 if e["local"] else 1), bool(e["protocols"]), e.get("present", True), e["identity"] == before
-
-    best = max(namesakes, key=lambda e: (rank(e), e.get("version", 0)))
-    rivals = [e for e in namesakes if rank(e) == rank(best) and e["node"] != best["node"]]
-    if rivals and "standing" in best and best["present"]:
-        raise Error("bad_value", f"several engines are called {best['name']}; name one by its identity: "
-                                 + ", ".join(e["identity"] for e in [best, *rivals]))
-    return best
+    async def _called(self, wanted: str) -> Line | None:
+        """Returns the engine that a name or an identity means. The node decides that, and remembers its choice."""
+        try:
+            listed = (await self._link.look("engines", called=wanted))["engines"]
+        except Error as e:
+            if e.code != "unsupported_version":
+                raise
+            # A node of 0.10 leaves the choice to its client.
+            listed = [e for e in await self._link.list_all("engines", "engines") if wanted == e["identity"]
+                      or e["protocols"] and e["standing"] != STRANGER and wanted in (e["name"], f"{e['node_name']}/{e['name']}")]
+        if len(listed) > 1:
+            raise Error("bad_value", f"several engines are called {wanted}; name one as NODE/ENGINE")
+        return listed[0] if listed else None
 
 
 def is_identity(text: str) -> bool:
     """Whether `text` is an identity and not a name."""
-    return text.startswith(("hk1", "hg1"))
+    return text.startswith(("hk1", "hg1")) and "/" not in text

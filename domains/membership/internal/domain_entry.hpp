@@ -18,12 +18,24 @@ struct domain_node::entry {
     bool leaves = false;
   };
 
+  /// What is stored with the keys, once they have been rotated or have ended.
+  struct key_history {
+    std::uint64_t generation = 0;                       ///< 0: these keys are this node's own, and it passes none on
+    std::optional<std::vector<identity>> expelled = {}; ///< before the newest key was made; none: not known yet
+    std::vector<digest> former = {};                    ///< of the keys that a rotation has replaced
+    bool is_stored = true;
+  };
+
   identity domain;
   domain_role role = domain_role::outside;
   error why;
   std::string instance;
   std::string key_file;
   psk_list keys;
+  key_history history;
+  std::set<identity> key_holders;        ///< the members that have confirmed the newest key
+  std::optional<time_ms> shares_keys_at; ///< when the keys are next stored and sent
+  std::optional<time_ms> rotates_at;     ///< set while the newest key is older than an expulsion
   std::unique_ptr<membership_protocol> membership;
   std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
   bytes roster;                            ///< for the overlay, whenever it starts

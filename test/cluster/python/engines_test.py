@@ -131,6 +131,7 @@ class Engines(NodeTest):
                 kept._timeout = 60
                 self.assertEqual(await kept.version(), number)
                 kept._timeout = 1
+                await self.node.forget((await there.status())["identity"])  # or the name would stay with that node
 
     async def test_plain_and_durable_engines_serve_a_domain(self):
         lab = await self.node.create_domain("lab")

@@ -261,6 +261,8 @@ class Story:
     async def expel(self):
         await self.shell("domain", "expel", "lab", self.identities["partner"])
         self.model.members.discard("partner")
+        if self.keys:
+            self.copy_key()
 
     async def rotate(self):
         await self.shell("domain", "psk", "--rotate", self.key_file, "--overlap-hours", 0)

@@ -86,9 +86,15 @@ void club::restart(const person& p) {
   done(w[p.name].domain(to_string(domain())), "a restarted node is in the domain");
 }
 
+void club::take_rotated_key() {
+  const auto own = done(at(*introducer).domains->enrolment_of(domain()), "the introducer has its keys");
+  if (!psk_.empty()) psk_ = hanse::as_text(own.keys.front().text);
+}
+
 void club::expel(person& p) {
   w.note(p.name + " is expelled");
   await("the introducer expels a member", [&] { return at(*introducer).domains->expel(domain(), p.id).has_value(); });
+  take_rotated_key();
   p.is = standing::expelled;
   std::erase_if(files, [&p](const file& f) { return f.owner == &p; });
 }
@@ -98,6 +104,7 @@ void club::replace(person& p, person& next) {
   await("the introducer replaces a member",
         [&] { return at(*introducer).domains->replace(domain(), p.id, next.id).has_value(); });
   next.level = p.level;
+  take_rotated_key();
   p.is = standing::expelled;
   std::erase_if(files, [&p](const file& f) { return f.owner == &p; }); // later steps may end their only holder
 }

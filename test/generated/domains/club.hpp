@@ -95,6 +95,8 @@ public:
   std::deque<person> everybody;
 
 private:
+  void take_rotated_key(); ///< which newcomers need after an expulsion
+
   const hanse::key_pair& owner() { return w.key("owner " + std::to_string(owners_)); }
   bool knows_members(const person& p);
 

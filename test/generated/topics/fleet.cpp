@@ -369,6 +369,7 @@ void fleet::expel(site& at) {
   change_domain("the founder expels a node",
                 [&](auto& domains) { return domains.expel(owner().identity(), at.id).has_value(); });
   expelling_ = {};
+  ticket_ = done(w, w[founder.name].domain("lab"), "the founder has a new invitation").ticket();
   for (auto& r : readers)
     if (r.node == at.name) move_reader(r, founder);
 }

@@ -38,6 +38,30 @@ bytes words(std::initializer_list<std::string_view> all) {
 
 } // namespace
 
+TEST_CASE("gate: an entry for a member ends with its membership, and one for an identity with its expulsion") {
+  std::set members{member.node, treasurer.node};
+  std::set<identity> expelled;
+  const auto gate_with = [&](const caller_set& callers) {
+    const auto level_of = [&](const identity&, const identity& node) -> std::uint8_t {
+      return members.contains(node) ? 9 : 255;
+    };
+    const auto is_expelled = [&](const identity& node) { return expelled.contains(node); };
+    return gate{host.node, engine_access::make({callers}, host.node, {}, level_of, is_expelled).value()};
+  };
+  const party engine_of_treasurer{numbered(7), treasurer.node};
+  const auto among = gate_with(caller_set::members_among(numbered(9), {treasurer.node, stranger.node}));
+  const auto listing = gate_with(caller_set::only({engine_of_treasurer.id}));
+  CHECK(among.decide({.signer = engine_of_treasurer}));
+  CHECK_FALSE(among.decide({.signer = member}));
+  CHECK_FALSE(among.decide({.signer = stranger}));
+  CHECK_FALSE(gate_with(caller_set::members_among(numbered(9), {})).decide({.signer = member}));
+  members.erase(treasurer.node);
+  CHECK_FALSE(among.decide({.signer = engine_of_treasurer}));
+  CHECK(listing.decide({.signer = engine_of_treasurer}));
+  expelled.insert(treasurer.node);
+  CHECK_FALSE(listing.decide({.signer = engine_of_treasurer}));
+}
+
 TEST_CASE("gate: a message gets only what its signer and all its namers would get") {
   const auto g = payroll();
   CHECK(g.decide({.signer = treasurer}).closed.empty());

@@ -56,6 +56,7 @@ struct router_parts {
   // --- of the steps themselves ---
   std::set<std::pair<identity, identity>> slow_streams;       ///< (here, there): streams that need no encryption
   std::map<std::uint64_t, std::function<void()>> after_write; ///< by token
+  rate_limiter refusal_notes{{20, 1000, 1000}};               ///< by the peer that is told
   std::uint64_t last_write = 0;
   std::uint64_t unwritten = 0;      ///< the last token of the streams, at a node without a disk
   std::uint64_t advert_version = 0; ///< of the last advert of any engine here; the next one is newer

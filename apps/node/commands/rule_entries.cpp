@@ -1,0 +1,23 @@
+#include "hanse/node/commands/rule_entries.hpp"
+
+namespace hanse::app {
+
+expected<std::set<std::pair<identity, std::string>>> rules_that_list(const node_parts& n, const node_config& config,
+                                                                     const std::set<identity>& nodes) {
+  std::set<std::pair<identity, std::string>> found;
+  if (nodes.empty()) return found;
+  HANSE_TRY(const auto known, n.node->engines());
+  const auto look_into = [&](const std::vector<identity>& listed, const std::string& rule) {
+    for (const auto& id : listed) {
+      const auto engine = std::ranges::find(known, id, &engine_info::id);
+      if (const auto& node = engine == known.end() ? id : engine->node; nodes.contains(node)) found.emplace(node, rule);
+    }
+  };
+  HANSE_TRY(const auto engines, n.node->local_engines());
+  for (const auto& e : engines)
+    if (e.access) look_into(e.access->individuals(), "the rule of " + (e.name.empty() ? to_string(e.id) : e.name));
+  if (config.default_callers) look_into(config.default_callers->identities, "the setting default_callers");
+  return found;
+}
+
+} // namespace hanse::app
