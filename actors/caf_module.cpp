@@ -14,7 +14,8 @@ void caf_module::add_module_options(caf::actor_system_config& config) {
       .add<std::string>("name", "the node's name, for people")
       .add<std::string>("data-dir", "the directory for the node's durable state")
       .add<std::string>("log", "quiet, error, warning, info, debug or trace")
-      .add<std::string>("default-callers", "who may call an engine without a rule: known or anybody");
+      .add<std::string>("default-callers",
+                        "who may call an engine without a rule: added (the default rule) or anybody");
   add_unchecked_option<std::vector<std::string>>(config, "listen", "addresses such as tls://127.0.0.1:0");
   add_unchecked_option<std::vector<std::string>>(config, "advertise",
                                                  "the addresses that other nodes dial, if they differ");
@@ -38,8 +39,8 @@ expected<node_options> caf_module::options(const caf::actor_system& system, node
     defaults.log = static_cast<log_level>(level - levels.begin());
   }
   if (std::string callers; given.take("hanse.default-callers", callers)) {
-    if (callers != "known" && callers != "anybody")
-      return error{errc::bad_config, "hanse.default-callers is \"" + callers + "\"; use known or anybody"};
+    if (callers != "added" && callers != "known" && callers != "anybody")
+      return error{errc::bad_config, "hanse.default-callers is \"" + callers + "\"; use added or anybody"};
     defaults.default_callers = callers == "anybody" ? std::optional{caller_set::anybody()} : std::nullopt;
   }
   HANSE_CHECK(given.check());

@@ -32,6 +32,7 @@
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
+#include "hanse/protocols/routing/peer_book.hpp"
 #include "hanse/transport/router/release.hpp"
 #include "hanse/transport/router/start_notices.hpp"
 
@@ -96,18 +97,32 @@ std::future<answer> post_to(const node_core& core, post p) {
   return future;
 }
 
-/// Tells the router who may call an engine without a rule. It learns the configured peers here, because calls may
-/// arrive before they are added.
-expected<unit> set_default_rule(node_core& core, const node_options& options,
-                                std::function<bool(const identity&)> also_knows, directory_options& directory) {
-  const auto& chosen = options.default_callers;
-  directory.has_default_rule = core.has_default_rule = !chosen || !chosen->is_anybody;
-  if (chosen && !chosen->is_anybody) {
-    HANSE_TRY(directory.default_callers, internal::access_of(core, {chosen}));
-  }
+/// The router writes it, and the gateways of all engines read it.
+class shared_peer_book final : public peer_book {
+public:
+  using peer_book::peer_book;
+
+private:
+  void lock() const override { mutex_.lock(); }
+  void unlock() const override { mutex_.unlock(); }
+
+  mutable std::mutex mutex_;
+};
+
+/// Prepares what the rules of engines depend on. The router learns the configured peers here, because calls may arrive
+/// before they are added.
+expected<unit> set_default_rule(node_core& core, const node_options& options, peer_book::node_test also_knows,
+                                directory_options& directory) {
+  core.default_callers = options.default_callers;
+  core.has_default_rule = !core.default_callers || !core.default_callers->is_anybody;
+  const auto is_own = [weak = core.weak_from_this()](const identity& node) {
+    const auto alive = weak.lock();
+    return alive && alive->sessions && alive->sessions->is_own(node);
+  };
+  directory.peers = core.peers = std::make_shared<shared_peer_book>(is_own, std::move(also_knows));
+  HANSE_CHECK(internal::access_of(core, {})); // it may name an unknown group
   for (const auto& ticket : options.peers)
     if (const auto advert = parse_ticket(ticket)) directory.listed_peers.push_back(advert->value.node);
-  directory.also_knows = std::move(also_knows);
   return ok();
 }
 
@@ -574,9 +589,9 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   if (!unsafe.empty() &&
       std::ranges::none_of(options.protocols, is_ours)) // the engine may have handlers that only local actors use
     core.services->log(log_level::warning, "types_cannot_travel", {{"engine", options.name}, {"types", unsafe}});
-  HANSE_TRY(auto access, how == hosting::waits
-                             ? access_with_earlier_rules(core, options, interface.handlers)
-                             : access_of(core, {options.callers, options.handler_callers}, interface.handlers));
+  HANSE_TRY(auto access, how == hosting::waits ? access_with_earlier_rules(core, options, interface.handlers)
+                                               : access_of(core, {options.callers, options.handler_callers}, id,
+                                                           options.serves, interface.handlers));
   if (inherited) access = std::move(inherited);
   engine_entry e{id,
                  options.name,

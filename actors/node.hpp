@@ -88,7 +88,7 @@ struct engine_options {
   std::map<std::string, identity> peers = {}; ///< other engines by name, for engine_context::peers
   std::uint64_t store_quota_bytes = 1ULL << 30; ///< of a durable engine's keys, values and timers
   /// Who may call the engine. Others get `permission_denied`, and do not see its name and protocols. None: the callers
-  /// of the engine that spawns it, or else the nodes that its node knows (node_options::default_callers).
+  /// of the engine that spawns it, or else node_options::default_callers.
   std::optional<caller_set> callers = {};
   /// Narrows that for single handlers. A handler is named by its first type, without namespaces and "_atom".
   std::map<std::string, caller_set> handler_callers = {};
@@ -368,6 +368,12 @@ public:
   /// name).
   expected<member_info> member_of(const caller_info& who, const identity& domain) const;
   expected<member_info> member_of(const caller_info& who, std::string_view domain) const;
+
+  /// Lets an engine, or a node with all its engines, call these handlers although the default rule refuses it. Use it
+  /// for a callback. It replaces the earlier grant to that party, so an empty list ends the grant. A grant never goes
+  /// beyond a stated rule. The grants of a durable engine outlast a restart.
+  /// Errors: `bad_value` (the engine has no such handler), `table_full`.
+  expected<unit> grant(const identity& party, std::vector<std::string> handlers) const;
 
   /// The next four need <hanse/actors/signed.hpp>. They use the engine's key, like the free functions of that header.
   template <class T>

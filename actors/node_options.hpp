@@ -100,8 +100,8 @@ struct node_options {
   /// Lets the nodes of a local network find each other: "auto" for all interfaces, or the IPv4 address of one, each
   /// with or without ":PORT". Without `listen`, the node then listens at all its addresses. Empty: off.
   std::string lan = {};
-  /// Who may call an engine that has no `callers`. None: the nodes that this node knows, which are the peers that it
-  /// has added and the members of its private domains, and the members of the domains that the engine serves.
+  /// Who may call an engine that has no `callers`. None: the members of the domains that the engine serves, or the
+  /// added peers if it serves none.
   std::optional<caller_set> default_callers = {};
 
   /// Returns the addresses in `listen` that have this scheme, such as "spool".

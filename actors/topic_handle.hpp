@@ -127,7 +127,8 @@ public:
   }
 
   /// Subscribes the running engine, whose class has the methods of `Interface` among those of its own interface:
-  /// `co_await news.subscribe(*this)`. If such a method waits, the topic's next event waits for it.
+  /// `co_await news.subscribe(*this)`. The class lists them in HANSE_EVENTS, which closes them to calls. If such a
+  /// method waits, the topic's next event waits for it.
   template <class Class>
     requires std::same_as<Mode, non_blocking> && internal::class_interface<Interface> &&
              (!std::convertible_to<Class&, handle_t<Interface>>) && (!std::is_pointer_v<Class>)
@@ -135,6 +136,8 @@ public:
     if constexpr (requires { Class::protocol; })
       static_assert(std::convertible_to<actor_t<Class>, actor_t<Interface>>,
                     "the methods of this class lack one of the topic's, or have it with other parameters");
+    static_assert(internal::are_event_methods<Class, internal::pointers_t<Interface, Class>>,
+                  "list the topic's methods in HANSE_EVENTS(…), too; otherwise, a caller could pose as a publisher");
     return this->subscribe_actor(internal::running_engine("subscribe").ctrl(), handlers_of<Interface>(),
                                  std::move(options));
   }

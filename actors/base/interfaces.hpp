@@ -174,9 +174,9 @@ using router_actor = caf::typed_actor<
     // The service for actors_protocol gets (engine_reached_atom, identity) if that engine or node is within reach.
     // The handle_table hears when it is gone.
     caf::result<void>(watch_engine_atom, identity),
-    caf::result<void>(unwatch_engine_atom, identity),              // no handle needs that watch any more
-    caf::result<void>(handle_sent_atom, identity),                 // a handle to that engine of this node was sent
-    caf::result<void>(handle_sent_atom, identity, identity, bool), // to that party; see router::grant_callbacks
+    caf::result<void>(unwatch_engine_atom, identity),      // no handle needs that watch any more
+    caf::result<void>(handle_sent_atom, identity),         // a handle to that engine of this node was sent
+    caf::result<void>(put_atom, identity, identity, bool), // see router::note_grant
 
     // --- from whoever starts, moves or ends an engine ---
     caf::result<void>(add_engine_atom, engine_entry),                          // answers when it is advertised

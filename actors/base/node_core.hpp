@@ -75,6 +75,8 @@ struct node_core : std::enable_shared_from_this<node_core> {
   services_ptr services;
   bool replaces_middleman = false; ///< see hanse::remoting
   bool has_default_rule = false;   ///< false: anybody may call an engine that has no `callers`
+  std::optional<caller_set> default_callers = caller_set::anybody(); ///< as node_options
+  std::shared_ptr<peer_book> peers;                                  ///< null with a stand-in for the router
   std::weak_ptr<internal::part_owner> parts;
   std::optional<key_pair> key;
   store_actor store;

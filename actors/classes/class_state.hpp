@@ -113,9 +113,14 @@ task<caf::message> run_alone(task<T> work) {
 
 #pragma GCC diagnostic pop
 
-/// Returns a copy of the handlers that lasts as long as the process, with these values of `may_wait`.
-std::span<const handler_types> keep_with_waits(std::span<const handler_types> handlers,
-                                               std::initializer_list<bool> waits);
+/// What a class adds to the handler_types of a method of its interface.
+struct method_flags {
+  bool may_wait = false, is_for_events = false;
+};
+
+/// Returns a copy of the handlers that lasts as long as the process, with these flags.
+std::span<const handler_types> keep_with_flags(std::span<const handler_types> handlers,
+                                               std::initializer_list<method_flags> flags);
 
 /// The facts about a class that implements an interface.
 template <class Interface, class Class, class Pointers = pointers_t<Interface, Class>>
@@ -128,8 +133,9 @@ struct implementation<Interface, Class, pointer_list<Methods...>> {
 
   /// The handlers of the interface, which say whether this class may answer them later.
   [[gnu::visibility("hidden")]] static std::span<const handler_types> handlers() {
-    static const auto all = keep_with_waits(handlers_of<Interface>(),
-                                            {(is_task<returned_by<Methods>> || is_deferred<returned_by<Methods>>)...});
+    static const auto all = keep_with_flags(
+        handlers_of<Interface>(), {method_flags{is_task<returned_by<Methods>> || is_deferred<returned_by<Methods>>,
+                                                is_event_method<Class, Methods>}...});
     return all;
   }
 };

@@ -290,6 +290,27 @@ template <class Class>
   requires requires { typename Class::template hanse_continuations<Class>; }
 struct continuations_of<Class> : Class::template hanse_continuations<Class> {};
 
+/// Has the pointers to the methods that a class lists in HANSE_EVENTS, as its `type`.
+template <class Class>
+struct events_of : std::type_identity<pointer_list<>> {};
+template <class Class>
+  requires requires { typename Class::template hanse_events<Class>; }
+struct events_of<Class> : Class::template hanse_events<Class> {};
+
+template <auto Method, class List>
+inline constexpr bool is_among = false;
+template <auto Method, auto... Listed>
+inline constexpr bool is_among<Method, pointer_list<Listed...>> =
+    (std::same_as<pointer_list<Method>, pointer_list<Listed>> || ...);
+
+template <class Class, auto Method>
+inline constexpr bool is_event_method = is_among<Method, typename events_of<Class>::type>;
+
+template <class Class, class List>
+inline constexpr bool are_event_methods = false;
+template <class Class, auto... Methods>
+inline constexpr bool are_event_methods<Class, pointer_list<Methods...>> = (is_event_method<Class, Methods> && ...);
+
 template <class Interface>
 struct actor_of : std::type_identity<Interface> {};
 template <class_interface Interface>
@@ -366,6 +387,9 @@ template <internal::class_interface Interface>
 
 /// Lists the methods that only the timers and the durable calls of a class's own objects reach. They may be private.
 #define HANSE_CONTINUATIONS(...) HANSE_NAMED_(hanse_continuations, __VA_ARGS__)
+
+/// Lists those of a class's methods that take the events of topics. No other engine can call them.
+#define HANSE_EVENTS(...) HANSE_NAMED_(hanse_events, __VA_ARGS__)
 
 #ifdef HANSE_REFLECTION
 #include "hanse/actors/classes/reflection.hpp"

@@ -189,13 +189,16 @@ void task_set::end_all() noexcept {
   }
 }
 
-std::span<const handler_types> keep_with_waits(std::span<const handler_types> handlers,
-                                               std::initializer_list<bool> waits) {
+std::span<const handler_types> keep_with_flags(std::span<const handler_types> handlers,
+                                               std::initializer_list<method_flags> flags) {
   static std::mutex mutex;
   static auto& kept = *new std::list<std::vector<handler_types>>; // engines may outlive static objects
   const std::lock_guard guard{mutex};
   auto& copies = kept.emplace_back(handlers.begin(), handlers.end());
-  for (std::size_t i = 0; i < waits.size(); ++i) copies[i].may_wait = std::data(waits)[i];
+  for (std::size_t i = 0; i < flags.size(); ++i) {
+    copies[i].may_wait = std::data(flags)[i].may_wait;
+    copies[i].is_for_events = std::data(flags)[i].is_for_events;
+  }
   return copies;
 }
 

@@ -29,6 +29,7 @@ struct handler_types {
   bool has_lookalike = true; ///< false: no body fits both this handler and another one of its interface
   bool may_wait = false;     ///< the handler is a method whose work may go on while the engine takes other messages
   std::string_view parameters = {}; ///< their names after the atom, as in "product, count", if the compiler tells them
+  bool is_for_events = false;       ///< the events of a topic reach it, and no call does
 };
 
 /// Encodes the content of a message. `buffer` is reused as memory. Errors: `schema_mismatch` for a type that cannot be

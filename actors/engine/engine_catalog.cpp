@@ -81,7 +81,7 @@ expected<std::shared_ptr<const engine_access>> access_with_earlier_rules(const n
   };
   const bool has_kept = rules != given;
   std::erase_if(rules.handler_callers, is_ended);
-  HANSE_TRY(auto access, access_of(core, rules, handlers));
+  HANSE_TRY(auto access, access_of(core, rules, id, options.serves, handlers));
   if (has_kept)
     core.services->log(
         log_level::warning, "rules_kept",

@@ -3,7 +3,9 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
+#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
@@ -78,13 +80,15 @@ struct engine_context::profile {
   std::shared_ptr<const internal::peer_list> peers;
   key_pair key;
   access_rules rules;
+  std::vector<identity> serves;
 };
 
 engine_context::engine_context(std::shared_ptr<node_core> core, const engine_options& options)
     : engine_context(std::move(core), options.key->identity()) {
   auto rules = core_->catalog->complete_rules(self_, {options.callers, options.handler_callers});
   auto peers = options.shared_peers ? options.shared_peers : list_of_peers(options.peers);
-  profile_ = std::make_shared<profile>(profile{options.name, std::move(peers), *options.key, std::move(rules)});
+  profile_ = std::make_shared<profile>(
+      profile{options.name, std::move(peers), *options.key, std::move(rules), options.serves});
 }
 
 /// A crash right after a commit would lose an unreliable message, although the turn's writes have taken effect.
@@ -101,9 +105,19 @@ void engine_context::pass_rules_on(engine_options& child, const engine_interface
   if (!profile_) return;
   child.parent_name = profile_->name;
   if (!child.callers) child.callers = profile_->rules.callers;
+  if (!child.callers && child.serves.empty() && !profile_->serves.empty())
+    child.callers = default_rule(core_->default_callers, profile_->serves);
   for (const auto& rule : profile_->rules.handler_callers)
     if (std::ranges::count(interface.handlers, rule.first, internal::rule_name_of) > 0)
       child.handler_callers.insert(rule);
+}
+
+expected<unit> engine_context::grant(const identity& party, std::vector<std::string> handlers) const {
+  const auto own = internal::engine_info_of(core_->local(self_)).handlers; // none while the engine is constructed
+  for (const auto& name : handlers)
+    if (!own.empty() && std::ranges::count(own, name, internal::rule_name_of) == 0)
+      return error{errc::bad_value, "the grant names \"" + name + "\", but the engine has no such handler"};
+  return internal::grant(*core_, self_, party, std::move(handlers), is_durable_);
 }
 
 expected<key_pair> engine_context::key() const {

@@ -41,7 +41,13 @@ class own_system;
 /// Prepares the rules of an engine of this node. Without `handlers`, the engine is in another program.
 /// Errors: `bad_config` (an unknown handler or group).
 expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, access_rules rules,
+                                                         const identity& engine = {},
+                                                         const std::vector<identity>& serves = {},
                                                          std::span<const handler_types> handlers = {});
+
+/// As engine_context::grant, without its check of the names. A grant that `is_lasting` outlasts a restart.
+expected<unit> grant(const node_core& core, const identity& engine, const identity& party,
+                     std::vector<std::string> handlers, bool is_lasting);
 
 /// Gives a starting node its proxy_context, and registers the service for actors_protocol. With hanse::remoting, it
 /// also starts the sessions. See handle_rules for `sweeps_early`.

@@ -219,6 +219,7 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
           if (options.on_gap && notice.is_missed) options.on_gap(notice.gap->lost.last - notice.gap->lost.first + 1);
           if (options.on_lost) options.on_lost(*notice.gap);
         });
+    if (forget) turn->event_handlers[id()] = handlers;
   }
   std::function<void(const topic_delivery&)> follower;
   if (!request.listener && (options.on_lost || options.on_cursor)) {

@@ -103,8 +103,8 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](unwatch_engine_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
       [this](handle_sent_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
-      [this](handle_sent_atom, const identity& engine, const identity& guest, bool has_handle) {
-        run([&] { router_.grant_callbacks(engine, guest, has_handle); });
+      [this](put_atom, const identity& engine, const identity& party, bool is_lasting) {
+        run([&] { router_.note_grant(engine, party, is_lasting); });
       },
 
       // from whoever starts, moves or ends an engine
@@ -720,10 +720,12 @@ void router_shell::gave_up_order(internal::order_loss why, const identity& other
 
 void router_shell::refused_stranger(const identity& destination, const internal::party& stranger) {
   const auto* engine = router_.engines().find(destination);
-  services_->log(log_level::warning, "stranger_refused",
-                 {{"peer", to_string(stranger.node ? stranger.node : stranger.id)},
-                  {"engine", engine && !engine->name.empty() ? engine->name : to_short_string(destination)},
-                  {"reason", "to admit that node, run `hanse add` with its ticket, or give the engine \"callers\""}});
+  services_->log(
+      log_level::warning, "stranger_refused",
+      {{"peer", to_string(stranger.node ? stranger.node : stranger.id)},
+       {"engine", engine && !engine->name.empty() ? engine->name : to_short_string(destination)},
+       {"reason", "to admit that node, give the engine \"callers\", or run `hanse add` with the node's ticket if "
+                  "`hanse engine list` shows that the engine admits added peers"}});
 }
 
 void router_shell::refused_access(const identity& by, const identity& of, const identity& destination,

@@ -148,6 +148,7 @@ public:
     std::size_t children_max = 0;                  ///< at this size, `children` is read from the rows again
   };
   actor_notes notes;
+  std::map<identity, std::span<const handler_types>> event_handlers; ///< of each topic's interface; like `notes`
 
   struct status {
     bool may_begin = false; ///< it is started, and the disk keeps up

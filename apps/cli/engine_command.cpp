@@ -46,9 +46,16 @@ void print_rekeyed(command_context& c, const rekey_engine_request::reply& e) {
 }
 
 void print_stored_engines(command_context& c, const stored_engines_request::reply& answer) {
-  text_table table{{"name", "type", "state", "identity"}};
-  for (const auto& e : answer.engines) table.add({printable(e.name), printable(e.type), e.state, to_string(e.id)});
+  text_table table{{"name", "type", "state", "identity", "admits"}};
+  for (const auto& e : answer.engines)
+    table.add({printable(e.name), printable(e.type), e.state, to_string(e.id), printable(e.admits.value_or(""))});
   table.print_or(c.out, "no engines");
+}
+
+void print_admission(command_context& c, const engine_admits_request::reply& answer) {
+  if (answer.admitted)
+    c.out << (*answer.admitted ? "admitted: " : "refused: ") << printable(answer.reason.value_or("")) << '\n';
+  c.out << "rule: " << printable(answer.rule) << '\n';
 }
 
 void print_engine_keys(command_context& c, const engine_keys_request::reply& answer) {
@@ -230,8 +237,8 @@ void add_spawn_command(CLI::App& e, command_context& context) {
   add_object_option(spawn, "--peers", r.peers, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
                     "A JSON object with the identities of the engine's peers, by name");
   add_object_option(
-      spawn, "--callers", r.callers, "a JSON object with members_of, members, level or identities",
-      "Access control: who may call the engine, as a JSON object; by default as before, or else known nodes");
+      spawn, "--callers", r.callers, "a JSON object with members_of, members, level, identities or added_peers",
+      "Access control: who may call the engine, as a JSON object; by default as before, or else added peers");
   add_object_option(spawn, "--handler-callers", r.handler_callers, "a JSON object with callers by handler",
                     "The same for single handlers, by their names");
   spawn.add_option("--store-quota", r.store_quota_bytes, "Bytes that the engine may store; by default 1 GiB");
@@ -264,6 +271,11 @@ void add_commands_for_engine_life(CLI::App& e, command_context& context) {
 
   add_question<stored_engines_request>(e, context, "list", "List the engines that a node keeps, also stopped ones",
                                        "hanse engine list", "list the engines", print_stored_engines);
+
+  auto [admits, asked] = about_engine<engine_admits_request>(
+      e, context, "admits", "Show an engine's access rule, and why it admits or refuses a party", "payroll bob",
+      "check the rule", print_admission);
+  admits.add_option("PARTY", asked.party, "The name or identity of a node or an engine");
 }
 
 void add_commands_for_engine_data(CLI::App& e, command_context& context) {

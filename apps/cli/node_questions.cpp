@@ -54,16 +54,11 @@ const char* link_of(const listed_peer& peer) {
   return peer.relayed ? "relayed" : "up";
 }
 
-const char* known_of(const listed_peer& peer) {
-  if (peer.added) return "added";
-  return peer.known ? "yes" : "-";
-}
-
 void print_peers(command_context& c, const peers_request::reply& answer) {
-  text_table table{{"node", "name", "link", "known", "address", ">RTT", ">clock", ">trust", ">sent", ">received",
+  text_table table{{"node", "name", "link", "kind", "address", ">RTT", ">clock", ">trust", ">sent", ">received",
                     ">queued", "trouble"}};
   for (const auto& p : answer.peers)
-    table.add({short_id(p.id), printable(p.name), link_of(p), known_of(p), printable(p.address.value_or("")),
+    table.add({short_id(p.id), printable(p.name), link_of(p), p.kind, printable(p.address.value_or("")),
                micros(p.rtt_us), clock_of(p), std::to_string(p.trust), std::to_string(p.sent),
                std::to_string(p.received), std::to_string(p.queued), printable(p.trouble.value_or(""))});
   table.print_or(c.out, "no peers; add one with: hanse add TICKET");
@@ -212,7 +207,7 @@ void print_added(command_context& c, const add_request::reply& answer) {
 
 void print_forgotten(command_context& c, const forget_request::reply& answer) {
   c.out << "forgot " << to_string(answer.id) << "  " << printable(answer.name) << '\n';
-  if (answer.known) c.out << "It can still call engines here, because it is a member of a private domain.\n";
+  if (answer.known) c.out << "It can still call the engines that admit the members of its domains.\n";
 }
 
 void print_ping(command_context& c, const ping_request::reply& answer) {

@@ -47,7 +47,7 @@ int main(int argc, char** argv) {
   auto node = hanse::node::start(system, {.name = "calculator", .listen = {"tls://127.0.0.1:0"}});
   if (!node) return std::cerr << to_string(node.error()) << std::endl, 1;
   if (argc < 2) {                                      // the server
-    const auto anybody = hanse::caller_set::anybody(); // without a rule, only known nodes may call
+    const auto anybody = hanse::caller_set::anybody(); // without a rule, only added peers may call
     auto hosted = (*node)->spawn_engine<calculator, calculator_state>({.name = "calculator", .callers = anybody});
     std::cout << *(*node)->address_of(hosted->id) << std::endl;
     std::cin.get(); // serves until its input ends

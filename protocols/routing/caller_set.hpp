@@ -3,6 +3,7 @@
 
 #include "hanse/crypto/identity.hpp"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -18,6 +19,9 @@ struct caller_set {
   std::uint8_t level_max = 254; ///< members with a higher number may not
   bool is_anybody = false;
   std::optional<std::vector<identity>> members = {}; ///< if set, only these nodes, and only while they are members
+  bool has_added_peers = false;                      ///< the peers that the node's operator has added may call
+  std::vector<identity> more_domains = {};           ///< each counts like `domain`
+  bool is_default = false;                           ///< nobody has stated this rule, so events and grants go beyond it
 
   static caller_set anybody() { return {.is_anybody = true}; }
   static caller_set only(std::vector<identity> identities) { return {.identities = std::move(identities)}; }
@@ -26,6 +30,20 @@ struct caller_set {
   }
   static caller_set members_among(const identity& domain, std::vector<identity> nodes) {
     return {.domain = domain, .members = std::move(nodes)};
+  }
+
+  /// Returns `domain` and `more_domains`.
+  std::vector<identity> domains() const {
+    auto all = more_domains;
+    if (domain) all.insert(all.begin(), domain);
+    return all;
+  }
+
+  void add_domain(const identity& id) {
+    if (!domain)
+      domain = id;
+    else if (id != domain && std::ranges::count(more_domains, id) == 0)
+      more_domains.push_back(id);
   }
 
   friend bool operator==(const caller_set&, const caller_set&) = default;

@@ -13,6 +13,8 @@
 
 namespace hanse {
 
+class peer_book;
+
 /// What an engine says about its callers. A handler's rule applies in addition to the engine's.
 struct access_rules {
   std::optional<caller_set> callers = {}; ///< none: the node's default rule
@@ -20,7 +22,18 @@ struct access_rules {
   friend bool operator==(const access_rules&, const access_rules&) = default;
 };
 
-/// Immutable, and thread-safe if its `level_lookup` is.
+/// Returns the rule of an engine that has none: `chosen` if the node's operator has set that, or else the members of
+/// the domains that the engine `serves`, or else the added peers.
+caller_set default_rule(const std::optional<caller_set>& chosen, const std::vector<identity>& serves);
+
+/// What the rules of an engine need from its node.
+struct rule_setting {
+  identity engine = {};
+  caller_set default_callers = caller_set::anybody(); ///< see default_rule
+  std::shared_ptr<peer_book> peers = {};              ///< null: the node has no added peers, own peers or grants
+};
+
+/// The one rule of an engine. Immutable, and thread-safe if its `level_lookup` is.
 class engine_access {
 public:
   /// Returns the level that a node has in a domain now, or 255.
@@ -28,45 +41,60 @@ public:
   /// Returns whether the engine's node has expelled that node from a domain.
   using expulsion_lookup = std::function<bool(const identity& node)>;
 
-  /// Returns null if there are no rules. `host` is the engine's node. Errors: `bad_config` (an unknown group).
+  /// Returns null if anybody may call every handler by default. `host` is the engine's node.
+  /// Errors: `bad_config` (an unknown group).
   static expected<std::shared_ptr<const engine_access>> make(access_rules rules, const identity& host,
                                                              const composite_table& groups, level_lookup level_of,
-                                                             expulsion_lookup is_expelled = {});
+                                                             expulsion_lookup is_expelled = {},
+                                                             rule_setting setting = {});
 
-  /// Whether there is a rule for the whole engine. If not, the node's default rule holds besides those of the handlers.
-  bool has_callers() const noexcept { return has_callers_; }
+  /// Whether somebody has stated the rule for the whole engine. Otherwise, that rule is a default.
+  bool has_callers() const noexcept { return !callers_.is_default; }
 
   /// Whether some nodes may not call the engine, and so must not see it.
   bool is_hidden() const noexcept { return !callers_.is_anybody || !inherited_.empty(); }
 
-  bool names_domain() const; ///< whether a rule depends on the members of a domain
+  bool names_domain() const;                            ///< whether a rule depends on the members of a domain
+  bool admits_members_of(const identity& domain) const; ///< whatever their levels are
 
   /// Returns the rules of an actor that the engine hands out: in the answer of `handler`, or in a message to `guest`.
   std::shared_ptr<const engine_access> for_child(std::string_view handler, const identity& guest) const;
 
-  /// The individuals that may call the engine by their identity, ascending.
-  const std::vector<identity>& listed() const noexcept { return callers_.identities; }
-
-  std::vector<identity> individuals() const; ///< these, and the individuals that the other rules list
+  std::vector<identity> individuals() const;                    ///< that the rules list
+  std::vector<identity> engines_at(const identity& node) const; ///< those of them that run on this node
 
   access_rules rules() const { return {callers_, handler_callers_}; } ///< with members in place of groups
 
   /// `node` is the verified host of `source`.
   bool admits(const identity& source, const identity& node) const;
   std::vector<std::string_view> closed_handlers(const identity& source, const identity& node) const;
+  bool is_own_peer(const identity& node) const;
+
+  /// Returns the handlers that a party may call although the default rule refuses it: those whose own rule has the
+  /// party, and those that the engine has granted to it. Nothing goes beyond a stated rule.
+  std::vector<std::string> opened_handlers(const identity& source, const identity& node) const;
+
+  /// For people: which entry of the rule admits the party. Precondition: `admits`.
+  using namer = std::function<std::string(const identity&)>;
+  std::string why_admitted(const identity& source, const identity& node, const namer& name_of) const;
+  std::string in_words(const namer& name_of) const; ///< the whole rule, with its grants
 
 private:
+  /// The kinds of entry in a caller_set.
+  enum class entry : std::uint8_t { none, anybody, own_node, listed, added_peer, member };
+  entry entry_for(const caller_set& set, const identity& source, const identity& node) const;
+
   engine_access() = default;
   bool contains(const caller_set& set, const identity& source, const identity& node) const;
   std::vector<const caller_set*> sets() const;
 
-  identity host_;
+  identity host_, engine_;
   caller_set callers_;
-  bool has_callers_ = false;
   std::vector<caller_set> inherited_; ///< of the handlers that have handed the actor out; each applies like `callers_`
   std::map<std::string, caller_set> handler_callers_;
   level_lookup level_of_;
   expulsion_lookup is_expelled_;
+  std::shared_ptr<const peer_book> peers_;
 };
 
 /// The first protocol in the public advert of a hidden engine.

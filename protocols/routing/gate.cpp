@@ -4,6 +4,7 @@
 #include "hanse/protocols/wire/codec.hpp"
 
 #include <algorithm>
+#include <format>
 
 // Beside calls, the gate decides these cases:
 //
@@ -30,7 +31,9 @@ std::string party_in_words(const party& who, const visit& v) {
   return who == v.signer ? name : name + ", which has named it to the sender";
 }
 
+/// Own peers count as supervisors, as with CAF's middleman.
 bool is_supervisor(const gate& g, const party& who) {
+  if (g.access && g.access->is_own_peer(who.node)) return true;
   return std::ranges::any_of(g.supervisors, [&](const identity& id) { return id && (id == who.id || id == who.node); });
 }
 
@@ -55,41 +58,52 @@ std::optional<std::string_view> closed_handler_in(byte_view arguments, const std
   return std::nullopt;
 }
 
-/// Applies the engine's rules to the signer and to each namer. The message gets only what all of them would get.
-verdict by_rules(const engine_access& access, const visit& v) {
+/// Returns the word with which the arguments begin. That is the name of their handler, if the handler has one.
+std::optional<std::string_view> first_word_in(byte_view arguments) {
+  msgpack_reader in{arguments, arguments.size()};
+  in.allow_arguments();
+  if (in.array(arguments_tokens_max) == 0 || in.peek() != token_kind::text) return std::nullopt;
+  return in.text(arguments.size());
+}
+
+/// Whether a call can be meant for one of these handlers.
+bool may_be_for(const std::vector<std::string>& handlers, const gate& g, const visit& v) {
+  if (handlers.empty()) return false;
+  if (v.what != purpose::call || v.arguments.empty()) return true;
+  const auto word = first_word_in(v.arguments);
+  return word ? std::ranges::count(handlers, *word) > 0 : !g.is_in_program;
+}
+
+verdict refusal_of(const party& who, const gate& g, const visit& v) {
+  if (g.access->has_callers()) return refused("the engine does not take calls from " + party_in_words(who, v));
+  const bool admits_added = g.access->rules().callers->has_added_peers;
+  auto result = refused(std::format("the engine does not take calls from {}; the operator of the node {} must {}give "
+                                    "the engine a rule",
+                                    party_in_words(who, v), to_short_string(g.host),
+                                    admits_added ? "run `hanse add` with that node's ticket, or " : ""));
+  result.stranger = who.id ? who : v.signer;
+  return result;
+}
+
+/// Applies the engine's rule to the signer and to each namer. The message gets only what all of them would get.
+verdict by_rules(const gate& g, const visit& v) {
+  const auto& access = *g.access;
+  const bool is_admitted_as_event = v.is_event && !access.has_callers();
   verdict result;
   for (std::size_t i = 0; i <= v.named.namers.size(); ++i) {
     const auto& who = i == 0 ? v.signer : v.named.namers[i - 1];
-    if (!access.admits(who.id, who.node))
-      return refused("the engine does not take calls from " + party_in_words(who, v));
+    if (!is_admitted_as_event && !access.admits(who.id, who.node) && !is_supervisor(g, who)) {
+      auto opened = access.opened_handlers(who.id, who.node);
+      std::erase_if(opened, [&result](const std::string& handler) { return !result.opens(handler); });
+      if (!may_be_for(opened, g, v)) return refusal_of(who, g, v);
+      result.only = std::move(opened);
+    }
     const auto closed = access.closed_handlers(who.id, who.node);
     if (const auto handler = closed_handler_in(v.arguments, closed))
       return refused("the handler " + std::string{*handler} + " does not take calls from " + party_in_words(who, v));
     result.closed.insert(result.closed.end(), closed.begin(), closed.end());
   }
   return result;
-}
-
-/// A party that the engine's options name is no stranger to it.
-bool is_stranger_to(const gate& g, const party& who) {
-  if (g.default_rule(who) || is_supervisor(g, who)) return false;
-  const auto is_it = [&who](const identity& id) { return id == who.id || id == who.node; };
-  return !g.access || std::ranges::none_of(g.access->individuals(), is_it);
-}
-
-verdict by_default_rule(const gate& g, const visit& v) {
-  if (!g.default_rule || (v.what == purpose::answer && g.is_durable) || (v.what == purpose::send_piece && v.is_awaited))
-    return {};
-  for (std::size_t i = 0; i <= v.named.namers.size(); ++i) {
-    const auto& who = i == 0 ? v.signer : v.named.namers[i - 1];
-    if (!is_stranger_to(g, who)) continue;
-    if (v.are_domains_loading) return while_domains_load();
-    auto result = refused("the node " + to_short_string(g.host) + " does not know " + party_in_words(who, v) +
-                          "; its operator must run `hanse add` with that node's ticket, or give the engine a rule");
-    result.stranger = who.id ? who : v.signer;
-    return result;
-  }
-  return {};
 }
 
 verdict judge(const gate& g, const visit& v) {
@@ -105,9 +119,8 @@ verdict judge(const gate& g, const visit& v) {
     return refused("a topic or a service takes no message through a handle that another node has passed");
   if (!g.is_engine || (v.what == purpose::answer && g.is_durable)) return {};
 
-  if (auto by_default = by_default_rule(g, v); !by_default) return by_default;
-  auto result = access ? by_rules(*access, v) : verdict{};
-  const bool is_all_open = result && result.closed.empty();
+  auto result = access ? by_rules(g, v) : verdict{};
+  const bool is_all_open = result.opens_all();
   assert_that(result ? result.why.code == errc::none : result.why.code != errc::none,
               "the rules give a reason exactly if they refuse");
   if (!is_all_open && v.are_domains_loading && access->names_domain()) return while_domains_load();
@@ -125,6 +138,10 @@ verdict judge(const gate& g, const visit& v) {
 
 } // namespace
 
+bool verdict::opens(std::string_view handler) const {
+  return std::ranges::count(closed, handler) == 0 && (!only || std::ranges::count(*only, handler) > 0);
+}
+
 admission verdict::admitted() const {
   assert_that(pass.has_value(), "a host gets only what a gate has admitted");
   return *pass;
@@ -136,18 +153,15 @@ verdict gate::decide(const visit& v) const {
   return result;
 }
 
-verdict gate::decide_by_default(const visit& v) const {
-  auto result = by_default_rule(*this, v);
-  if (result) result.pass = admission{};
-  return result;
-}
-
 verdict gate::decide_event(const identity& publisher, std::span<const identity> hosts, byte_view arguments) const {
-  auto best = decide({.signer = {publisher, publisher}, .arguments = arguments});
-  for (const auto& node : hosts)
-    if (auto other = decide({.signer = {publisher, node}, .arguments = arguments});
-        other && (!best || other.closed.size() < best.closed.size()))
-      best = std::move(other);
+  auto best = decide({.signer = {publisher, publisher}, .arguments = arguments, .is_event = true});
+  const auto try_as = [&](const party& who) {
+    auto other = decide({.signer = who, .arguments = arguments, .is_event = true});
+    if (other && (!best || other.closed.size() < best.closed.size())) best = std::move(other);
+  };
+  for (const auto& node : hosts) try_as({publisher, node});
+  if (access && !best.opens_all())
+    for (const auto& engine : access->engines_at(publisher)) try_as({engine, publisher});
   assert_that(best.is != verdict::kind::not_yet, "the gate decides an event at once");
   return best;
 }
@@ -164,7 +178,7 @@ visit visit_of(const envelope& message, const identity& node, const expected<che
   const party signer{message.source, node};
   if (!call) return {.signer = signer, .flaw = call.error()};
   auto v = visit_of(call->header, signer);
-  v.arguments = call->arguments;
+  if (call->header.kind == call_kind::call) v.arguments = call->arguments;
   if (is_stored_answer(message, call->header) || is_sibling_message(message, call->header)) v.what = purpose::answer;
   return v;
 }

@@ -4,9 +4,6 @@
 // The router asks the gate before it keeps or delivers anything for an engine with rules, and before it tells another
 // node of the engine. A durable engine asks again when the turn of a stored message begins, and the gateway of a C++
 // engine when it decodes a message, because only the gateway knows the handlers. None of them has rules of its own.
-//
-// Only the router's gates have the node's default rule. So that rule judges a message once, when it arrives, and it
-// judges no event.
 #pragma once
 
 #include "hanse/protocols/routing/engine_access.hpp"
@@ -39,6 +36,7 @@ struct visit {
   bool are_domains_loading = false; ///< the node has not read the members of its domains from its disk yet
   byte_view arguments = {};         ///< of a call, if the asker cannot decode them
   error flaw = {};                  ///< why the message cannot be read; only an admitted party learns that
+  bool is_event = false;            ///< of a topic to which the engine subscribes
 };
 
 /// Returns the visit that a message from this node makes. It has a view of the message's arguments.
@@ -61,7 +59,11 @@ struct verdict {
   std::vector<std::string_view> closed = {}; ///< handlers that must not run and must not be described
   std::optional<admission> pass = {};        ///< if a gate has said yes
   party stranger = {};                       ///< whom the default rule has refused
+  /// If it is set, all other handlers are closed, too.
+  std::optional<std::vector<std::string>> only = {};
 
+  bool opens_all() const noexcept { return is == kind::yes && closed.empty() && !only; }
+  bool opens(std::string_view handler) const;
   explicit operator bool() const noexcept { return is == kind::yes; }
   admission admitted() const; ///< precondition: a gate has said yes
 };
@@ -76,25 +78,20 @@ struct gate {
   identity host;                                    ///< the node
   std::shared_ptr<const engine_access> access = {}; ///< null: anybody may call every handler
   std::vector<identity> supervisors = {};
-  bool is_durable = false; ///< then the node's program ends the engine through its gate, too
-  bool is_engine = true;   ///< false: a service, or an actor that is open to all who were given its reference
-  /// Says whom the node admits to an engine that has no rule for all its handlers. Empty: anybody. It is only as
-  /// thread-safe as its maker.
-  std::function<bool(const party&)> default_rule = {};
+  bool is_durable = false;    ///< then the node's program ends the engine through its gate, too
+  bool is_engine = true;      ///< false: a service, or an actor that is open to all who were given its reference
+  bool is_in_program = false; ///< it has no gateway, so the gate must find the handler's name in the arguments
 
   verdict decide(const visit& v) const;
 
   /// Decides before the node keeps a message, or before the turn of one that it has kept. Only rules can refuse it
   /// there, so `make_visit` is not called without them.
   verdict decide_at_node(const auto& make_visit) const {
-    if (access) return decide(make_visit());
-    return default_rule ? decide_by_default(make_visit()) : verdict{.pass = admission{}};
+    return access ? decide(make_visit()) : verdict{.pass = admission{}};
   }
 
-  /// Applies the default rule alone.
-  verdict decide_by_default(const visit& v) const;
-
   /// Decides a call by an event. The publisher has the rights of the best node among `hosts`, from which it publishes.
+  /// An event in the name of a node does not say which engine has published it, so it has the rights of the best one.
   verdict decide_event(const identity& publisher, std::span<const identity> hosts, byte_view arguments = {}) const;
 
   /// Whether a node may do this, for itself or for an engine that it hosts.

@@ -234,7 +234,7 @@ struct engine_entry {
   bool reads_call_headers = false;        ///< otherwise the router removes them (protocols/wire/call_header.hpp)
   bool is_durable = false;                ///< it commits the marks of its reliable messages itself
   std::vector<key_value_write> streams = {};        ///< these marks, for reliable_unicast::host_durable
-  std::shared_ptr<const engine_access> access = {}; ///< null: it has only its node's default rule
+  std::shared_ptr<const engine_access> access = {}; ///< null: anybody may call every handler
   engine_copy copy = {};
   std::function<void(const error&)> halt = {}; ///< lets no more turns begin, because another copy has been found
   std::vector<identity> supervisors = {};      ///< as in engine_options

@@ -30,7 +30,7 @@ struct domain_members {
   std::vector<identity> distant = {};        ///< members that the domain's overlay reaches through others, ascending
   std::vector<identity> distant_online = {}; ///< those of them that are online, ascending
   identity heir = {};      ///< the successor in which the domain goes on; the engines that serve one of them serve both
-  bool is_private = false; ///< a node needs a key to join, so its members may call engines that have no rule
+  bool is_private = false; ///< a node needs a key to join
 
   bool contains(const identity& node) const { return std::ranges::binary_search(members, node); }
 };

@@ -16,7 +16,7 @@ void sibling_rules::set_own(const engine_access* access) {
   auto& own = engines_[engine_].rules = {};
   if (!access) return;
   const auto add = [&own](const std::string& handler, const caller_set& set) {
-    if (!set.is_anybody)
+    if (!set.is_anybody && !set.is_default && !set.has_added_peers) // the latter two differ from node to node
       own.push_back({handler, set.identities, set.domain ? std::optional{set.domain} : std::nullopt, set.level_max});
   };
   const auto rules = access->rules();

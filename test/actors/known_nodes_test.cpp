@@ -1,4 +1,4 @@
-// An engine without a rule admits only the nodes that its node knows. test/cluster/python/known_nodes_test.py has the
+// Whom an engine without a rule admits. test/cluster/python/known_nodes_test.py has the
 // tests with processes.
 #include "actors/calculator.hpp"
 #include "kit/seeds.hpp"
@@ -98,15 +98,44 @@ TEST_CASE("known nodes: the one-way messages of a stranger reach no handler, als
   CHECK(s.w.ask<calculator_stats>(s.sums.handle, calc::stats_atom_v).value().last.empty());
 }
 
-TEST_CASE("known nodes: a handle that is passed in a call lets the receiver call that engine back, and no other") {
+TEST_CASE("known nodes: passing a handle opens nothing, and a grant opens its handlers until the node is forgotten") {
   for (const bool has_sessions : {false, true}) {
     CAPTURE(has_sessions);
     server_and_stranger s{has_sessions};
     const auto other = s.w["server"].spawn_engine<calculator_actor, calculator_engine>({}).value().id;
     const auto far = s.w["server"].remote<asker_actor>(s.open_asker_at("stranger"));
-    CHECK(s.code_of(s.w.ask<std::int32_t>(far, caf::actor_cast<caf::actor>(s.sums.handle))) == errc::none);
+    const auto call_back = [&] {
+      return s.code_of(s.w.ask<std::int32_t>(far, caf::actor_cast<caf::actor>(s.sums.handle)));
+    };
+    CHECK(call_back() == errc::permission_denied);
+
+    const engine_context sums{s.w["server"].core(), s.sums.id};
+    CHECK(sums.grant(s.w["stranger"].id(), {"no_such_handler"}).code() == errc::bad_value);
+    REQUIRE(sums.grant(s.w["stranger"].id(), {"add"}));
+    CHECK(call_back() == errc::none);
     CHECK(s.call(other) == errc::permission_denied);
+    const auto stats =
+        s.w.ask<calculator_stats>(s.w["stranger"].remote<calculator_actor>(s.sums.id), calc::stats_atom_v);
+    REQUIRE_FALSE(stats);
+    CHECK(to_hanse(stats.error()).code == errc::permission_denied);
+
+    REQUIRE(s.w["server"].forget(s.w["stranger"].id()));
+    CHECK(call_back() == errc::permission_denied);
   }
+}
+
+TEST_CASE("known nodes: a stated rule admits the supervisors, and no grant goes beyond it") {
+  server_and_stranger s;
+  const auto stranger = s.w["stranger"].id();
+  const auto spawn = [&s](engine_options options) {
+    return s.w["server"].spawn_engine<calculator_actor, calculator_engine>(std::move(options)).value().id;
+  };
+  const auto closed = spawn({.callers = caller_set{}});
+  const auto supervised = spawn({.supervisors = {stranger}, .callers = caller_set{}});
+  REQUIRE(engine_context{s.w["server"].core(), closed}.grant(stranger, {"add"}));
+  s.w.run_for(2000);
+  CHECK(s.call(closed) == errc::permission_denied);
+  CHECK(s.call(supervised) == errc::none);
 }
 
 TEST_CASE("known nodes: a stranger cannot make an open engine call one that has no rule") {
@@ -127,7 +156,7 @@ TEST_CASE("known nodes: the nodes of a world know each other, even if they were 
 }
 
 TEST_CASE(
-    "known nodes: all members of a private domain with an overlay see an engine without a rule, and no stranger does") {
+    "known nodes: all members of a private domain with an overlay see an engine that serves it, and no stranger") {
   test::world w{test::seed()};
   w.allow_strangers();
   const auto start = [&w](const std::string& name) -> node& { return w.start(name, {}, {.lan = name}); };
@@ -150,7 +179,7 @@ TEST_CASE(
 
   auto& host = w["member0"];
   const auto only_owner = caller_set::only({w["owner"].id()});
-  REQUIRE(host.spawn_engine<calculator_actor, calculator_engine>({.name = "sums"}));
+  REQUIRE(host.spawn_engine<calculator_actor, calculator_engine>({.name = "sums", .serves = {lab.domain}}));
   REQUIRE(host.spawn_engine<calculator_actor, calculator_engine>({.name = "secret", .callers = only_owner}));
   join(members.emplace_back("latecomer"));
   w.run_for(10'000);

@@ -125,7 +125,8 @@ class Settings(Lab):
         self.assert_refused("store_quota_bytes", *call(node, "poor", "account/1.0", "credit", 1, 5), "--from", "book")
 
     @shows("groups", "engines.serves", "engines.handler_callers", "engines.callers.anybody", "engines.callers.identities",
-           "engines.callers.members_of", "engines.callers.members", "engines.callers.level", "domains.advert")
+           "engines.callers.members_of", "engines.callers.members", "engines.callers.level", "domains.advert",
+           "engines.callers.added_peers")
     def test_callers(self):
         lab = [{"advert": self.shared("lab.json")}]
         member = self.start("member", domains=lab)
@@ -135,10 +136,12 @@ class Settings(Lab):
                  "elders": {"callers": {"members_of": "lab", "level": 1}},
                  "chosen": {"callers": {"members_of": "lab", "members": [member.ready["identity"]]}},
                  "board": {"callers": {"identities": [board]}},
+                 "peers": {"callers": {"added_peers": True}},
                  "partly": {"handler_callers": {"add": {"members_of": "lab", "level": 1}}}}
         server = self.start("server", domains=lab, groups=["../board.json"],
                             engines=[{"name": name, "type": "calculator", **rule} for name, rule in rules.items()])
         callers = {"introducer": self.node, "member": member, "stranger": self.start("stranger", peers=[server.ready["ticket"]])}
+        ok(*at(server, "add", member.ready["ticket"]))
         until(lambda: all(len(answer(*at(node, "domain", "members", "lab"))["members"]) ==
                           len(answer("domain", "members", "lab")["members"]) for node in (server, member)))
 
@@ -146,35 +149,37 @@ class Settings(Lab):
             engine = engine_of(server, name)
             results = {who: run(*call(node, engine, "calculator/1.0", "add", 3, 4)) for who, node in callers.items()}
             for result in results.values():
-                self.assertRegex(said(result), r"^\[7\]|does not take calls|does not know")
+                self.assertRegex(said(result), r"^\[7\]|does not take calls")
             return [who for who, result in results.items() if result.returncode == 0]
 
         self.assertEqual({name: admitted(name) for name in rules},
                          {"open": list(callers), "members": ["introducer", "member"], "elders": ["introducer"],
-                          "chosen": ["member"], "board": ["member"], "partly": ["introducer"]})
+                          "chosen": ["member"], "board": ["member"], "peers": ["member"], "partly": ["introducer"]})
         self.assertEqual(ok(*call(member, "lab", "calculator/1.0", "add", 3, 4)), "[7]")
 
     @shows("default_callers.anybody", "default_callers.identities", "default_callers.members_of", "default_callers.members",
-           "default_callers.level")
+           "default_callers.level", "default_callers.added_peers")
     def test_a_node_chooses_who_may_call_its_engines_without_a_rule(self):
         lab = answer("domain", "status", "lab")["domains"][0]["domain"]
         guest = self.start("guest", peers=[self.ticket])
         rules = {"public": {"anybody": True}, "listed": {"identities": [guest.ready["identity"]]},
-                 "elders": {"members_of": lab, "level": 1}, "chosen": {"members_of": lab, "members": [guest.ready["identity"]]}}
+                 "elders": {"members_of": lab, "level": 1}, "chosen": {"members_of": lab, "members": [guest.ready["identity"]]},
+                 "peers": {"added_peers": True}}
 
         def admitted(name, rule):
             server = self.start(name, default_callers=rule, domains=[{"advert": self.shared("lab.json")}],
                                 engines=[{"name": "sums", "type": "calculator"}])
             ok(*at(guest, "add", server.ready["ticket"]))
+            ok(*at(server, "add", guest.ready["ticket"]))
             until(lambda: "lab" in ok(*at(server, "domain", "status")) and len(answer(*at(server, "domain", "members", "lab"))["members"]) > 1)
             results = {who: run(*call(node, engine_of(server, "sums"), "calculator/1.0", "add", 3, 4))
                        for who, node in {"introducer": self.node, "guest": guest}.items()}
             for result in results.values():
-                self.assertRegex(said(result), r"^\[7\]|does not know")
+                self.assertRegex(said(result), r"^\[7\]|does not take calls")
             return [who for who, result in results.items() if result.returncode == 0]
 
         self.assertEqual({name: admitted(name, rule) for name, rule in rules.items()},
-                         {"public": ["introducer", "guest"], "listed": ["guest"], "elders": ["introducer"], "chosen": []})
+                         {"public": ["introducer", "guest"], "listed": ["guest"], "elders": ["introducer"], "chosen": [], "peers": ["guest"]})
 
     @shows("domains.psk_file", "domains.instance", "temporary", "blocks.quota_bytes", "blocks.quotas")
     def test_domains_and_their_content(self):

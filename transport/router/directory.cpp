@@ -521,8 +521,7 @@ void directory::show_hidden() {
     if (found != hidden_.end()) {
       for (const auto& [node, load] : connected_) show(found->second, node);
       const auto& rules = found->second.rules;
-      follows_adverts = lists_parties(rules.access) || !rules.supervisors.empty() ||
-                        (rules.default_rule && lists_parties(options_.default_callers));
+      follows_adverts = lists_parties(rules.access) || !rules.supervisors.empty();
     }
     next = follows_adverts ? std::next(next) : engines_to_show_.erase(next);
   }
@@ -532,12 +531,6 @@ void directory::show_hidden_to(const identity& node) {
   if (!connected(node)) return;
   nodes_to_show_.insert(node);
   change();
-}
-
-void directory::also_know(std::function<bool(const identity&)> test) {
-  options_.also_knows = [earlier = std::move(options_.also_knows), test = std::move(test)](const identity& node) {
-    return test(node) || (earlier && earlier(node));
-  };
 }
 
 void directory::unpin(const identity& node) {
@@ -631,8 +624,7 @@ void directory::complete(const advert_summary& theirs, const identity& peer) {
 
 void directory::add_hidden(signed_engine_advert public_part, signed_engine_advert whole, internal::gate rules) {
   const auto engine = whole.value.engine;
-  const bool is_for_members =
-      rules.default_rule && !options_.default_callers && !(rules.access && rules.access->is_hidden());
+  const bool is_for_members = rules.access->names_domain();
   hidden_engine hidden{{public_part.wire, whole.wire}, std::move(rules)};
   add_own(std::move(public_part));
   hidden_.emplace(engine, std::move(hidden));

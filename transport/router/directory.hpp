@@ -46,10 +46,8 @@ struct directory_options {
   std::function<const any_signed_advert*(const identity&)> find_advert = {};
 
   // These are for internal/known_nodes.hpp.
-  bool has_default_rule = false;                             ///< false: anybody may call an engine without a rule
-  std::shared_ptr<const engine_access> default_callers = {}; ///< that rule; null: the nodes that this node knows
-  std::vector<identity> listed_peers = {};                   ///< by the node's configuration
-  std::function<bool(const identity& node)> also_knows = {}; ///< whether it knows a node that nobody has added
+  std::shared_ptr<peer_book> peers = {};   ///< which the rules of the node's engines read
+  std::vector<identity> listed_peers = {}; ///< by the node's configuration
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
@@ -99,6 +97,14 @@ struct engine_info {
   bool is_durable = false;
 };
 
+/// What a peer is to this node. Each kind has the rights of the kinds before it.
+enum class peer_kind : std::uint8_t {
+  stranger,
+  established, ///< it shares a domain or has a raised trust level, and may use the reserves of the node's tables
+  added,       ///< by the operator, so it may call the engines that admit added peers
+  own,         ///< see `hanse.own-peers`; it may call and end every engine
+};
+
 /// One node in a listing.
 struct peer_info {
   identity id;
@@ -115,6 +121,7 @@ struct peer_info {
   std::uint64_t backlog_bytes = 0;         ///< of its messages that wait for engines of this node
   bool is_added = false;                   ///< by the operator; an introducer is only `pinned`
   bool is_known = false;                   ///< it is added, or a member of a private domain of this node
+  peer_kind kind = peer_kind::stranger;
 };
 
 class directory final : private routing_view, private way_view {
@@ -216,9 +223,6 @@ public:
 
   /// Looks again at which hidden engines `node` may see, because it may call more of them now.
   void show_hidden_to(const identity& node);
-
-  /// Adds a test to directory_options::also_knows.
-  void also_know(std::function<bool(const identity&)> test);
 
   /// Takes back the operator's addresses of a node, unless a domain has it as an introducer.
   void unpin(const identity& node);

@@ -1,14 +1,17 @@
-// See internal/known_nodes.hpp. The key of a record is a letter for its kind, a node and, in a grant, an engine.
+// See internal/known_nodes.hpp. The key of a record is a letter for its kind, a party and, in a grant, an engine.
+// The value of a grant has the names of its handlers, each followed by a line break.
 #include "hanse/transport/router/internal/known_nodes.hpp"
 
 #include "hanse/transport/router/router.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 namespace hanse::internal {
 namespace {
 
-enum class known_row : char { added = 'a', dismissed = 'd', granted = 'i' };
+/// Release 0.10 stored a `callback` for each node to which a durable engine had passed itself. It grants nothing.
+enum class known_row : char { added = 'a', dismissed = 'd', granted = 'g', callback = 'i' };
 
 bytes known_row_key(known_row kind, const identity& node, const identity& engine = {}) {
   bytes key{static_cast<std::byte>(kind)};
@@ -33,126 +36,104 @@ std::vector<record> forgettings_in(const std::vector<record>& rows) {
   return writes;
 }
 
-bool known_nodes::recent_keys::has_prefix(const bytes& prefix) const {
-  const auto next = keys_.lower_bound(prefix);
-  return next != keys_.end() && next->size() >= prefix.size() && equal(byte_view{*next}.first(prefix.size()), prefix);
-}
-
-std::optional<bytes> known_nodes::recent_keys::add(const bytes& key) {
-  if (keys_.insert(key).second) order_.push_back(key);
-  if (order_.size() <= callback_grants_max) return std::nullopt;
-  auto oldest = std::move(order_.front());
-  order_.pop_front();
-  keys_.erase(oldest);
-  return oldest;
+known_nodes::known_nodes(router_scope& scope, const directory& nodes)
+    : scope_(scope), directory_(nodes),
+      book_(nodes.options().peers ? nodes.options().peers : std::make_shared<peer_book>()) {
+  for (const auto& node : nodes.options().listed_peers) {
+    listed_.insert(node);
+    book_->set_added(node, true);
+  }
 }
 
 expected<unit> known_nodes::restore(const record& stored) {
   if (stored.key.empty()) return errc::bad_value;
-  switch (static_cast<known_row>(stored.key.front())) {
-  case known_row::added: {
-    HANSE_TRY(const auto node, identity::decode_unchecked(byte_view{stored.key}.subspan(1)));
-    added_.insert(node);
+  const auto kind = static_cast<known_row>(stored.key.front());
+  const auto rest = byte_view{stored.key}.subspan(1);
+  const bool has_engine = kind == known_row::granted || kind == known_row::callback;
+  HANSE_TRY(const auto party, identity::decode_unchecked(has_engine ? rest.first(rest.size() / 2) : rest));
+  switch (kind) {
+  case known_row::added:
+    added_.insert(party);
+    book_->set_added(party, true);
     return ok();
-  }
   case known_row::dismissed:
-    dismissed_.add(stored.key);
+    book_->set_forgotten(party, true);
     return ok();
-  case known_row::granted:
-    lasting_grants_.add(stored.key);
+  case known_row::granted: {
+    HANSE_TRY(const auto engine, identity::decode_unchecked(rest.subspan(rest.size() / 2)));
+    std::vector<std::string> handlers;
+    for (const auto name : std::views::split(as_text(stored.value), '\n'))
+      if (!name.empty()) handlers.emplace_back(name.begin(), name.end());
+    return book_->grant(engine, party, std::move(handlers));
+  }
+  case known_row::callback:
     return ok();
   }
   return errc::bad_value;
 }
 
-void known_nodes::write(bytes key, bool exists) {
-  if (!directory_.options().has_disk) return;
-  scope_.write({std::string{known_nodes_table}, std::move(key), exists ? bytes{std::byte{1}} : bytes{}});
+/// An empty value erases the record.
+void known_nodes::write(bytes key, bytes value) {
+  if (directory_.options().has_disk) scope_.write({std::string{known_nodes_table}, std::move(key), std::move(value)});
 }
-
-void known_nodes::keep(recent_keys& table, const bytes& key) {
-  if (table.contains(key)) return;
-  write(key, true);
-  if (auto oldest = table.add(key)) write(*std::move(oldest), false);
-}
-
-// --- peers and members ---
 
 void known_nodes::add(const identity& node, bool is_listed) {
   if (is_listed)
     listed_.insert(node);
   else if (added_.insert(node).second)
-    write(known_row_key(known_row::added, node), true);
+    write(known_row_key(known_row::added, node), {std::byte{1}});
+  book_->set_added(node, true);
+  if (!book_->is_forgotten(node)) return;
+  book_->set_forgotten(node, false);
+  write(known_row_key(known_row::dismissed, node), {});
 }
 
 expected<unit> known_nodes::remove(const identity& node, bool is_listed) {
   if (!is_listed && listed_.contains(node))
     return error{errc::bad_config, "the node's configuration lists " + to_short_string(node) +
                                        " in \"peers\"; delete its ticket there, and reload or restart the node"};
-  const auto grant = known_row_key(known_row::granted, node);
-  const bool has_grant = (brief_grants_.has_prefix(grant) || lasting_grants_.has_prefix(grant)) &&
-                         !dismissed_.contains(known_row_key(known_row::dismissed, node));
-  if ((is_listed ? listed_ : added_).erase(node) == 0 && !has_grant)
+  const auto ended = book_->end_grants(
+      [&](const identity&, const identity& party) { return party == node || directory_.host_of(party) == node; });
+  for (const auto& [engine, party] : ended) write(known_row_key(known_row::granted, party, engine), {});
+  if ((is_listed ? listed_ : added_).erase(node) == 0 && ended.empty())
     return error{errc::not_found, to_short_string(node) + " is not among the peers that this node has added"};
-  if (!is_listed) write(known_row_key(known_row::added, node), false);
-  dismiss(node);
+  if (!is_listed) write(known_row_key(known_row::added, node), {});
+  if (is_added(node)) return ok();
+  book_->set_added(node, false);
+  book_->set_forgotten(node, true);
+  write(known_row_key(known_row::dismissed, node), {std::byte{1}});
   return ok();
 }
 
-void known_nodes::dismiss(const identity& node) {
-  keep(dismissed_, known_row_key(known_row::dismissed, node));
+void known_nodes::store_grant(const identity& engine, const identity& party) {
+  std::string names;
+  for (const auto& handler : book_->granted(engine, party, party)) names += handler + '\n';
+  write(known_row_key(known_row::granted, party, engine), to_bytes(names));
 }
 
-void known_nodes::note_view(const domain_members& next) {
-  const auto* before = directory_.domain(next.domain);
-  const auto* now = next.heir && next.heir != next.domain ? directory_.domain(next.heir) : &next;
-  if (!before || !before->is_private || !now || !now->contains(scope_.self)) return;
-  std::vector<identity> lost;
-  std::ranges::set_difference(before->members, now->members, std::back_inserter(lost));
-  for (const auto& node : lost) dismiss(node);
+void known_nodes::end_grants_of(const identity& engine, bool are_stored) {
+  for (const auto& [party, handlers] : book_->grants_of(engine)) {
+    (void)book_->grant(engine, party, {}); // ending a grant cannot fail
+    if (are_stored) store_grant(engine, party);
+  }
 }
 
-/// Only the heir of a domain says who is a member. Returns null unless this node is one.
-const domain_members* known_nodes::present_view(const identity& domain) const {
-  const auto* view = directory_.domain(domain);
-  if (view && view->heir) view = directory_.domain(view->heir);
-  return view && view->contains(scope_.self) ? view : nullptr;
+void known_nodes::follow_adverts() {
+  book_->update_hosts([this](const identity& engine) { return directory_.host_of(engine); });
+}
+
+peer_kind known_nodes::kind_of(const identity& node) const {
+  if (book_->is_own(node)) return peer_kind::own;
+  if (book_->is_added(node)) return peer_kind::added;
+  return directory_.account_of(node).established ? peer_kind::established : peer_kind::stranger;
 }
 
 bool known_nodes::knows(const identity& node) const {
-  if (node == scope_.self || is_added(node)) return true;
-  for (const auto& [id, view] : directory_.domains())
-    if (view.is_private && (!view.heir || view.heir == id) && view.contains(node) && view.contains(scope_.self))
-      return true;
-  const auto& also_knows = directory_.options().also_knows;
-  return also_knows && also_knows(node);
-}
-
-// --- the default rule ---
-
-bool known_nodes::admits(const engine_entry& engine, const party& who) const {
-  if (!who.node) return false;
-  const auto has_member = [&](const identity& domain) {
-    const auto* view = present_view(domain);
-    return view && view->contains(who.node);
-  };
-  const auto& chosen = directory_.options().default_callers;
-  if (chosen ? chosen->admits(who.id, who.node) : knows(who.node) || std::ranges::any_of(engine.serves, has_member))
-    return true;
-  const auto grant = known_row_key(known_row::granted, who.node, engine.id);
-  return (brief_grants_.contains(grant) || lasting_grants_.contains(grant)) &&
-         !dismissed_.contains(known_row_key(known_row::dismissed, who.node));
-}
-
-void known_nodes::grant_callbacks(const engine_entry& engine, const identity& node, bool has_handle) {
-  if (!has_handle && (engine.is_durable || !engine.serves.empty())) return;
-  if (!guards(engine) || admits(engine, {node, node})) return;
-  if (dismissed_.contains(known_row_key(known_row::dismissed, node))) return;
-  const auto grant = known_row_key(known_row::granted, node, engine.id);
-  if (engine.is_durable)
-    keep(lasting_grants_, grant);
-  else
-    brief_grants_.add(grant);
+  if (node == scope_.self || kind_of(node) >= peer_kind::added) return true;
+  return std::ranges::any_of(directory_.domains(), [&](const auto& entry) {
+    const auto& [id, view] = entry;
+    return view.is_private && (!view.heir || view.heir == id) && view.contains(node) && view.contains(scope_.self);
+  });
 }
 
 } // namespace hanse::internal

@@ -1,12 +1,14 @@
 // How the directory shows hidden engines to the distant members of a private domain.
 //
 // A node shows the whole advert of a hidden engine only over its own links, but in a large domain most members have no
-// link to each other. All members of a private domain may see an engine that has no rule. So its node wraps the whole
-// advert in a note, and the members pass that note along the domain's overlay, each behind the public part:
+// link to each other. So the node of an engine that admits all members wraps the whole advert in a note, and the
+// members pass that note along the domain's overlay, each behind the public part:
 //   ["advert-for-members", 1, whole advert]     among the adverts of a frame
 // Unlike a bare advert, a note can never enter the store, from where it would be passed on to everybody.
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/directory.hpp"
+
+#include <ranges>
 
 namespace hanse {
 
@@ -44,14 +46,25 @@ bool directory::take_member_note(byte_view wire, const identity& from) {
 void directory::pass_to_member(shown_engine& shown, const identity& node) {
   const auto& host = shown.advert.node;
   if (shown.note.empty() || node == host || shown.passed_to.contains(node)) return;
-  const auto is_neighbour_in = [&](const auto& entry) {
-    const auto& [id, d] = entry;
-    const bool is_current = !d.heir || d.heir == id;
-    return d.is_private && is_current && !d.distant.empty() && d.contains(scope_.self) && d.contains(host) &&
-           d.contains(node) && !std::ranges::binary_search(d.distant, node);
+  const auto has_overlay = [&](const domain_members& d) {
+    const bool is_current = !d.heir || d.heir == d.domain;
+    return d.is_private && is_current && !d.distant.empty() && d.contains(scope_.self) && d.contains(host);
   };
+  const auto is_neighbour_in = [&](const domain_members& d) {
+    return has_overlay(d) && d.contains(node) && !std::ranges::binary_search(d.distant, node);
+  };
+  const auto views = std::views::values(domains_);
   const auto* public_part = store_.engine(shown.advert.engine);
-  if (!public_part || !std::ranges::any_of(domains_, is_neighbour_in)) return;
+  if (!public_part || !std::ranges::any_of(views, is_neighbour_in)) return;
+  // A note names no domain, so it could reach the members of every overlay that the engine's node is in.
+  if (const auto own = hidden_.find(shown.advert.engine); own != hidden_.end())
+    for (const auto& d : views) {
+      const auto admits_by = [&](const domain_members& named) {
+        return (named.domain == d.domain || named.heir == d.domain) &&
+               own->second.rules.access->admits_members_of(named.domain);
+      };
+      if (has_overlay(d) && std::ranges::none_of(views, admits_by)) return;
+    }
   shown.passed_to.insert(node);
   scope_.out.adverts.push_back({{public_part->wire, shown.note}, {}, node});
 }

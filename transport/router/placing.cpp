@@ -6,8 +6,8 @@ namespace hanse::internal::placing {
 
 // --- adverts ---
 
-static bool must_be_hidden(const router_parts& r, const engine_entry& e) {
-  return r.callers.guards(e) || (e.access && e.access->is_hidden());
+static bool must_be_hidden(const engine_entry& e) {
+  return e.access && e.access->is_hidden();
 }
 
 /// Advertises an engine with a version above `above` and all that are known here. Returns that version.
@@ -17,8 +17,8 @@ static std::uint64_t advertise(router_parts& r, const engine_entry& e, std::uint
   engine_advert advert{e.id, r.self(), r.advert_version, e.protocols, e.name};
   if (e.is_durable) advert.protocols.push_back(durable_protocol(e.copy.generation));
   const bool has_secret = !advert.name.empty() || !advert.protocols.empty(); // one that only calls others has none
-  if (has_secret && must_be_hidden(r, e))
-    r.known.add_hidden(sign(public_part_of(advert), *e.key), sign(advert, *e.key), lasting_gate_of(r, e));
+  if (has_secret && must_be_hidden(e))
+    r.known.add_hidden(sign(public_part_of(advert), *e.key), sign(advert, *e.key), gate_of(r, e));
   else
     r.known.add_own(sign(advert, *e.key));
   return advert.version;
@@ -27,7 +27,7 @@ static std::uint64_t advertise(router_parts& r, const engine_entry& e, std::uint
 /// An advert without protocols tells all nodes that an engine has ended.
 static bytes advertise_end(router_parts& r, const engine_entry& e, const error& reason = {}) {
   r.advert_version = rising_number::after(r.advert_version, r.now());
-  auto name = must_be_hidden(r, e) ? std::string{} : e.name;
+  auto name = must_be_hidden(e) ? std::string{} : e.name;
   if (reason.detail == deletion().detail) name = deleted_engine_name;
   const auto advert = sign(engine_advert{e.id, r.self(), r.advert_version, {}, name}, *e.key);
   r.known.add_own(advert);
@@ -98,7 +98,7 @@ static void note_end(router_parts& r, const engine_entry& entry, const error& re
   if (!exit_reason.empty()) r.departed.add(*entry.key, std::move(last_advert), r.now());
   monitor_message down{.engine = entry.id, .down = reason.code, .why = reason.detail};
   if (exit_reason.size() <= exit_reason_size_max) down.exit_reason = std::move(exit_reason);
-  r.watchers.ended(std::move(down), lasting_gate_of(r, entry));
+  r.watchers.ended(std::move(down), gate_of(r, entry));
 }
 
 expected<engine_entry> remove_engine(router_parts& r, const identity& engine, const error& reason, bytes exit_reason) {
@@ -111,6 +111,7 @@ expected<engine_entry> remove_engine(router_parts& r, const identity& engine, co
   r.idempotent.engine_removed(engine);
   if (r.copies.is_inherited(engine)) r.scope.observer.troubled("retired_key", engine, {});
   auto entry = r.engines.take(engine);
+  if (!entry->is_durable || reason.detail == deletion().detail) r.callers.end_grants_of(engine, entry->is_durable);
   const auto watchers = r.watchers.take_watchers(engine);
   if (moves) {
     let_move(r, *entry);

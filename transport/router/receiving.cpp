@@ -120,9 +120,8 @@ static bool deliver_burst(router_parts& r, inbound& in) {
   if (!engine || r.services.claimant(m) || r.known.domain(m.destination) || !negotiate(engine->protocols, m.protocol))
     return false;
   const auto decided = gate_of(r, *engine).decide_at_node([&] { return visit{.signer = {m.source, in.peer}}; });
-  if (!decided || !decided.closed.empty()) return false;
-  if (engine->access && r.are_domains_loading) return false;
-  if ((engine->access || r.callers.guards(*engine)) && has_lineage(m, in.count)) return false;
+  if (!decided.opens_all()) return false;
+  if (engine->access && has_lineage(m, in.count)) return false;
   if (!engine->reads_call_headers && has_call_header(m, in.count)) return false;
   // This comes last, because it remembers the ids.
   if (!r.ids.replays().accept_burst(m.source, m.destination, m.id, in.count, m.expires_ms(), now)) return false;
@@ -353,16 +352,12 @@ static expected<identity> choose_member(router_parts& r, const inbound& in, cons
 /// Refuses what an engine's rules forbid, before the node stores anything for it.
 static verdict check_access(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call) {
   const auto& m = in.message;
-  // A short cut for the usual call, which has a known sender and no delegation chain.
-  if (!engine.access && call && !call->header.named && r.callers.guards(engine) &&
-      r.callers.admits(engine, {m.source, in.peer}))
-    return gate{}.decide_at_node([] { return visit{}; });
   auto rules = gate_of(r, engine);
   // A peer of the own system proves its secret in a session. So anybody may ask whether this node has sessions.
   if (r.replaces_middleman() && call && call->header.kind == call_kind::probe &&
       call->header.handler == asks_for_session && m.protocol.name == actors_protocol().name &&
       engine.reads_call_headers && !engine.is_durable)
-    rules.default_rule = {};
+    rules.access = nullptr;
   return rules.decide_at_node([&] {
     auto v = visit_of(m, in.peer, call);
     v.are_domains_loading = r.are_domains_loading;

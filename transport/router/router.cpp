@@ -16,6 +16,7 @@ static void follow_directory(router_parts& r) {
   placing::follow_copies(r); // first, because a copy that is stale must not get another message
   for (const auto& moved : r.known.take_moves()) placing::follow_move(r, moved);
   if (!r.known.take_change()) return;
+  r.callers.follow_adverts();
   with_monitors(r, [&](auto& fx) { r.watched.notice_new_adverts(fx); });
   for (const auto& [peer, link] : r.links.all()) {
     linking::set_tenure(r, link);
@@ -298,7 +299,7 @@ route_explanation router::explain(const route_request& request) {
   return r.known.explain(request);
 }
 
-// --- who may call an engine without a rule ---
+// --- added peers and grants ---
 
 void router::add_peer(const identity& node, bool is_listed) {
   parts_->callers.add(node, is_listed);
@@ -314,18 +315,18 @@ expected<unit> router::remove_peer(const identity& node, bool is_listed) {
   return ok();
 }
 
-void router::grant_callbacks(const identity& engine, const identity& guest, bool has_handle) {
+void router::note_grant(const identity& engine, const identity& party, bool is_lasting) {
   auto& r = *parts_;
-  const auto host = r.known.host_of(guest);
-  if (const auto* entry = r.engines.find(engine)) r.callers.grant_callbacks(*entry, host ? host : guest, has_handle);
+  if (is_lasting) r.callers.store_grant(engine, party);
+  r.known.show_hidden_to(party);
 }
 
 expected<unit> router::check_default_rule(const engine_entry& engine, const internal::party& signer, byte_view body) {
   auto& r = *parts_;
-  if (!r.callers.guards(engine)) return ok();
+  if (!engine.access || engine.access->has_callers()) return ok();
   internal::visit v{.signer = signer, .are_domains_loading = r.are_domains_loading};
   if (const auto call = internal::read_call(body)) v.named = call->header.named;
-  const auto decided = internal::gate_of(r, engine).decide_by_default(v);
+  const auto decided = internal::gate_of(r, engine).decide(v);
   if (decided.stranger.id) r.scope.observer.refused_stranger(engine.id, decided.stranger);
   return decided ? ok() : expected<unit>{decided.why};
 }
@@ -533,7 +534,6 @@ void router::close_links() {
 
 expected<unit> router::set_domain(domain_members d) {
   parts_->engines.set_heir(d.domain, d.heir);
-  parts_->callers.note_view(d);
   return parts_->known.set_domain(std::move(d));
 }
 
@@ -549,6 +549,7 @@ std::vector<peer_info> router::peers_with_backlogs() const {
     p.backlog_bytes = parts_->backlogs.bytes_of(p.id);
     p.is_added = parts_->callers.is_added(p.id);
     p.is_known = parts_->callers.knows(p.id);
+    p.kind = parts_->callers.kind_of(p.id);
   }
   return all;
 }

@@ -122,11 +122,11 @@ public:
   /// A handle to an engine of this node was sent. An engine with a lease stays until the handle has arrived.
   void handle_sent(const identity& engine);
 
-  // --- who may call an engine without a rule; see internal/known_nodes.hpp ---
+  // --- added peers and grants; see internal/known_nodes.hpp ---
   void add_peer(const identity& node, bool is_listed);              ///< `is_listed`: in the node's configuration
   expected<unit> remove_peer(const identity& node, bool is_listed); ///< errors: those of known_nodes::remove
-  /// Lets the node of `guest` call an engine of this node back; see known_nodes::grant_callbacks.
-  void grant_callbacks(const identity& engine, const identity& guest, bool has_handle);
+  /// The engine has changed its grant to a party in the peer_book. A grant that `is_lasting` is stored.
+  void note_grant(const identity& engine, const identity& party, bool is_lasting);
   /// Applies the default rule to a message that has come in a session, and so passes no other step of the router.
   expected<unit> check_default_rule(const engine_entry& engine, const internal::party& signer, byte_view body);
 

@@ -110,20 +110,7 @@ time_ms last_activity_ms(const router_parts& r, const identity& destination) {
 }
 
 gate gate_of(const router_parts& r, const engine_entry& engine) {
-  gate rules{r.self(), engine.access, engine.supervisors, engine.is_durable};
-  if (r.callers.guards(engine))
-    rules.default_rule = [&r, &engine](const party& who) { return r.callers.admits(engine, who); };
-  return rules;
-}
-
-gate lasting_gate_of(const router_parts& r, const engine_entry& engine) {
-  auto rules = gate_of(r, engine);
-  if (!rules.default_rule) return rules;
-  const auto copy = std::make_shared<engine_entry>(); // without the key and the handles
-  copy->id = engine.id;
-  copy->serves = engine.serves;
-  rules.default_rule = [&r, copy](const party& who) { return r.callers.admits(*copy, who); };
-  return rules;
+  return {r.self(), engine.access, engine.supervisors, engine.is_durable, true, engine.is_in_program};
 }
 
 bool admits_node(const router_parts& r, const gate& rules, purpose what, const identity& node) {

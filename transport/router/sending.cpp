@@ -297,7 +297,7 @@ static bool expect_outcome(router_parts& r, post& p, const account& charged) {
   request.group = p.group;
   request.member = p.member;
   request.any_at_node = static_cast<bool>(p.next_hop);
-  if (const auto* engine = r.engines.find(e.source); engine && is_ask && (engine->access || r.callers.guards(*engine)))
+  if (const auto* engine = r.engines.find(e.source); engine && is_ask && engine->access)
     request.answered_by = p.next_hop ? p.next_hop : e.destination;
   if (!p.group && !p.reliable && is_ask) request.retry = e; // groups and streams repeat their messages themselves
   r.requests.add(e.id, std::move(request));
@@ -587,25 +587,6 @@ static link_batch& batch_for(router_parts& r, const identity& node, const envelo
 }
 
 /// A program without typed handles passes an engine as its identity, in bytes or as text.
-static bool has_identity(byte_view arguments, const identity& id) {
-  const auto has = [arguments](byte_view part) {
-    return std::search(arguments.begin(), arguments.end(), part.begin(), part.end()) != arguments.end();
-  };
-  return has(id.wire()) || has(to_bytes(to_string(id)));
-}
-
-/// An engine that calls a node lets that node call back. An answer or an acknowledgement grants nothing.
-static void grant_callbacks_to(router_parts& r, const identity& node, const envelope& e) {
-  if (!r.known.options().has_default_rule || (e.kind != message_kind::ask && e.kind != message_kind::tell)) return;
-  const auto* engine = r.engines.find(e.source);
-  if (!engine || !r.callers.guards(*engine) || r.callers.admits(*engine, {node, node})) return;
-  if (e.protocol.name == unicast_protocol().name) return;
-  // The body of a burst has several calls, and no header of its own.
-  const auto call = read_call(e.body.view());
-  if (!call || (call->header.kind == call_kind::call && !is_stored_answer(e, call->header)))
-    r.callers.grant_callbacks(*engine, node, call && has_identity(call->arguments, engine->id));
-}
-
 /// Puts a message into the form that `node` reads, and counts the copy. Returns the key that signs it, or null if the
 /// message was refused. Without a carrier or a link, the copy will wait in the pool.
 static const key_pair* prepare_to_leave(router_parts& r, const identity& node, envelope& e, bool by_carrier) {
@@ -614,7 +595,6 @@ static const key_pair* prepare_to_leave(router_parts& r, const identity& node, e
     outcomes::refuse(r, e, {errc::engine_down, "the sending engine is not on this node"});
     return nullptr;
   }
-  grant_callbacks_to(r, node, e);
   if (!by_carrier) r.owed.note_leaving(node, e, r.now()); // a carrier may still deliver it after a link has broken
   if (e.kind != message_kind::reply && has_call_header(e) && !reads_call_headers(r.known.adverts(), node)) {
     if (const auto removed = remove_call_header(e); !removed) {

@@ -142,8 +142,10 @@ engine_gateway::addressing engine_gateway::admit(byte_view encoded, byte_view bo
   if (!decided || !receiver) return to;
   to.receiver = receiver;
   to.handler = h.types ? handler_name(*h.types) : h.handler;
-  if (!is_for_references() || behind.is_engine())
-    to.handlers.emplace(is_for_references() ? behind.handlers : handlers_, decided);
+  if (!who.node)
+    to.handlers.emplace(handlers_for_events(destination), decided);
+  else if (!is_for_references() || behind.is_engine())
+    to.handlers.emplace(is_for_references() ? behind.handlers : handlers_, decided, who.id != engine_id);
   to.from = {{who.id, who.node}, context_->handles.next_hop(h.named, {engine_id, h.target}), h.passed};
   to.sender = context_->handles.sender_of(h.sender, who, engine_id, caf::weak_actor_ptr{ctrl()}, to.from, through);
   return to;
@@ -153,10 +155,13 @@ verdict engine_gateway::ask(const gate& rules, const call_header& h, const calle
   // The router has not checked a message for a reference, or one that has come through a session.
   if (const auto& services = *context_->services; services.bans.covers(who.id, {&who.node, 1}) && who.id != engine_id)
     return verdict_on_banned(services.self);
+  // An own peer proves its secret in a session, so anybody may ask for one.
+  if (h.kind == call_kind::probe && h.handler == asks_for_session && context_->channels->accepts_connections())
+    return {};
   auto v = visit_of(h, {who.id, who.node});
   if (is_error_message(h)) v.what = purpose::supervise;
   if (auto& channels = *context_->channels; channels.has_own_peers()) {
-    // The peers of an own system may end any actor, and are no third parties. The engine's rules still hold for them.
+    // The peers of an own system may end any actor, and are no third parties.
     const bool is_among_own = !context_->handles.without_own(v.named);
     if (is_among_own) v.named.hops = 0;
     if (is_among_own && v.what == purpose::supervise && channels.is_own(who.node)) v.what = purpose::call;

@@ -85,6 +85,7 @@ protected:
 
   virtual void close(compat::host_type* host) = 0; ///< the router has removed the engine
   virtual verdict admit_event(const identity& /* publisher */, const identity& /* topic */) { return {}; }
+  virtual std::span<const handler_types> handlers_for_events(const identity& /* topic */) { return handlers_; }
   virtual void take_admitted(const arrival& a, compat::host_type* host);
   virtual void take_call(const arrival& a, compat::host_type* host);
   virtual void note_unreadable(const arrival&, const error& /* why */) {}

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/protocols/routing/peer_book.hpp"
 
 namespace hanse::internal {
 
@@ -10,12 +11,12 @@ std::string_view rule_name_of(const handler_types& handler) {
   return handler.arguments.empty() ? "" : short_name(compat::type_name(handler.arguments[0]));
 }
 
-open_handlers::open_handlers(std::span<const handler_types> all, const verdict& admitted) : all_(all) {
-  if (admitted.closed.empty()) return;
-  std::vector<handler_types> open;
-  for (const auto& h : all)
-    if (std::ranges::count(admitted.closed, rule_name_of(h)) == 0) open.push_back(h);
-  if (open.size() < all.size()) fewer_ = std::move(open);
+open_handlers::open_handlers(std::span<const handler_types> all, const verdict& admitted, bool is_call) : all_(all) {
+  const auto is_closed = [&](const handler_types& h) {
+    return (is_call && h.is_for_events) || (!admitted.opens_all() && !admitted.opens(rule_name_of(h)));
+  };
+  if (std::ranges::none_of(all, is_closed)) return;
+  std::erase_if(fewer_.emplace(all.begin(), all.end()), is_closed);
 }
 
 expected<decoded_call> open_handlers::decode(byte_view body, std::uint64_t name) const {
@@ -30,6 +31,7 @@ verdict verdict_on_events(const node_core& core, const gate& subscriber, const i
 }
 
 expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, access_rules rules,
+                                                         const identity& engine, const std::vector<identity>& serves,
                                                          std::span<const handler_types> handlers) {
   for (const auto& [name, callers] : rules.handler_callers) {
     if (handlers.empty() || std::ranges::count(handlers, name, rule_name_of) > 0) continue;
@@ -44,7 +46,21 @@ expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, 
   const auto is_expelled = [expelled = core.services->expelled](const identity& node) {
     return expelled->covers(node, {});
   };
-  return engine_access::make(std::move(rules), core.services->self, core.groups, level_of, is_expelled);
+  return engine_access::make(std::move(rules), core.services->self, core.groups, level_of, is_expelled,
+                             {engine, default_rule(core.default_callers, serves), core.peers});
+}
+
+expected<unit> grant(const node_core& core, const identity& engine, const identity& party,
+                     std::vector<std::string> handlers, bool is_lasting) {
+  const auto is_no_name = [](const std::string& name) {
+    return name.empty() || name.size() > 255 || name.contains('\n');
+  };
+  if (!party || handlers.size() > 255 || std::ranges::any_of(handlers, is_no_name))
+    return error{errc::bad_value, "a grant needs the identity of an engine or a node, and up to 255 names of handlers"};
+  if (!core.peers) return ok(); // anybody may call
+  HANSE_CHECK(core.peers->grant(engine, party, std::move(handlers)));
+  compat::anon_send(core.router, put_atom_v, engine, party, is_lasting);
+  return ok();
 }
 
 } // namespace hanse::internal

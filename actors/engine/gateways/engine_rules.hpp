@@ -13,7 +13,8 @@ std::string_view rule_name_of(const handler_types& handler);
 /// The handlers of an engine that are open to one caller.
 class open_handlers {
 public:
-  explicit open_handlers(std::span<const handler_types> all, const verdict& admitted = {});
+  /// With `is_call`, the handlers that are only for events are closed, too.
+  explicit open_handlers(std::span<const handler_types> all, const verdict& admitted = {}, bool is_call = false);
 
   std::span<const handler_types> list() const noexcept { return fewer_ ? *fewer_ : all_; }
 

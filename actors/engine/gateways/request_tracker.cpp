@@ -126,10 +126,8 @@ void request_tracker::reply(const open_request& r, const caf::message& content, 
                             compat::host_type* host) {
   message_scope scope{*context_, self_, r.replies->through};
   const auto send = [&](post&& p) { r.replies->answer(std::move(p), scope.homes, host); };
-  scope.receiver = r.node;
-  scope.is_answer = true;
   scope.knows_references = r.has_header;
-  if (!r.has_header) scope.parent = {access_, r.handler, {}};
+  if (!r.has_header) scope.parent = {access_, r.handler, access_ && access_->has_callers() ? identity{} : r.node};
   call_header header{.sender = name_responder(r, by, scope)};
   if (content.match_elements<caf::error>()) {
     const auto& why = content.get_as<caf::error>(0);

@@ -434,21 +434,20 @@ actor_address handle_table::give_reference(const caf::strong_actor_ptr& actor) {
 
 expected<actor_address> handle_table::lease_engine(const caf::strong_actor_ptr& actor,
                                                    const engine_interface& interface,
-                                                   std::shared_ptr<const engine_access> rules) {
+                                                   std::shared_ptr<const engine_access> parent,
+                                                   std::string_view handler, const identity& guest) {
   if (const auto id = engine_info_of(actor).who.id) {
     compat::anon_send(router_, handle_sent_atom_v, id);
     return actor_address{id};
   }
   const auto core = core_.lock();
   if (!core) return error{errc::cancelled, "the node has stopped"};
+  if (!parent) {
+    HANSE_TRY(parent, access_of(*core, {}));
+  }
+  auto rules = parent ? parent->for_child(handler, guest) : nullptr;
   HANSE_TRY(const auto id, host_engine(core, actor, interface, {}, hosting::leased, {}, {}, std::move(rules)));
   return actor_address{id};
-}
-
-void handle_table::grant_callbacks(const identity& engine, const identity& guest, bool has_handle) const {
-  if (!guest || guest == services_->self || engine == services_->self) return;
-  if (const auto core = core_.lock(); core && core->has_default_rule)
-    compat::anon_send(router_, handle_sent_atom_v, engine, guest, has_handle);
 }
 
 std::shared_ptr<const engine_access> handle_table::rules_of(const caf::strong_actor_ptr& sender,

@@ -104,15 +104,14 @@ public:
 
   std::optional<actor_address> address_of_sender(const caf::strong_actor_ptr& sender);
   actor_address give_reference(const caf::strong_actor_ptr& actor);
-  /// Hosts an actor as an engine for receivers that know no references.
+  /// Hosts an actor as an engine for receivers that know no references. Its rules follow from those of its parent, or
+  /// else from the default rule, as in engine_access::for_child.
   expected<actor_address> lease_engine(const caf::strong_actor_ptr& actor, const engine_interface& interface,
-                                       std::shared_ptr<const engine_access> rules);
+                                       std::shared_ptr<const engine_access> parent, std::string_view handler,
+                                       const identity& guest);
   /// Returns the rules of the engine that sends a message, or of the engine that signs it. Null if it has none.
   std::shared_ptr<const engine_access> rules_of(const caf::strong_actor_ptr& sender, const identity& source) const;
 
-  /// Lets the node of `guest` call an engine of this node, in spite of the node's default rule. `has_handle` is false
-  /// if the engine is only the sender of a call.
-  void grant_callbacks(const identity& engine, const identity& guest, bool has_handle = true) const;
   /// CAF's registry lacks actors that have ended, and those with another `node()`. If such an actor is unknown here
   /// too, the address leads nowhere. The actor's home is added to `homes`, unless that is null.
   actor_address address_of_unregistered(const caf::node_id& node, caf::actor_id id, bool is_stream_end, bytes* homes);

@@ -56,15 +56,10 @@ expected<actor_address> message_scope::address_for_receiver(const caf::strong_ac
   if (const auto* proxy = remote_actor::of(actor)) return written(proxy->where);
   if (const auto engine = engine_info_of(actor); engine.is_engine() && !is_stream_end) {
     if (through_) through_->introduce(engine.who.id); // so that the receiver's handle need not ask where it runs
-    if (!is_answer) context_.handles.grant_callbacks(engine.who.id, receiver);
     return actor_address{engine.who.id};
   }
-  if (!knows_references && interface) {
-    auto leased = context_.handles.lease_engine(
-        actor, *interface, parent.access ? parent.access->for_child(parent.handler, parent.guest) : nullptr);
-    if (leased) context_.handles.grant_callbacks(leased->at, receiver);
-    return leased;
-  }
+  if (!knows_references && interface)
+    return context_.handles.lease_engine(actor, *interface, parent.access, parent.handler, parent.guest);
   return written(context_.handles.give_reference(actor));
 }
 

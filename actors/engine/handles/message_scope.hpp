@@ -34,11 +34,6 @@ public:
   const provenance* from = nullptr; ///< of the message that is decoded
   bool knows_references = true;     ///< false: actors are hosted as engines, so that the receiver can call them
 
-  /// Of the message that is encoded. Its node may call the engines that a call passes as callbacks, and the
-  /// actors that are hosted for it. Other engines in an answer stay closed, because a stranger may have asked.
-  identity receiver;
-  bool is_answer = false;
-
   /// From whom the actors inherit their rules that are hosted as engines; see engine_access::for_child.
   struct {
     std::shared_ptr<const engine_access> access;

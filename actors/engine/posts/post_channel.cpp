@@ -99,7 +99,6 @@ bool post_channel::transmit(remote_actor& to, outgoing&& message, compat::host_t
   }
   if (to.drops_if_gone(message, host)) return false;
   message_scope scope{to.context(), to.source};
-  scope.receiver = to.where.at;
   scope.knows_references = state_->reads != reader::without_headers;
   if (!scope.knows_references)
     scope.parent = {to.context().handles.rules_of(message.sender, to.source), {}, to.where.at};

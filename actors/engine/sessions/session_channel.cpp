@@ -57,7 +57,6 @@ bool send_through(session& through, remote_actor& to, outgoing&& message, compat
   // long as it has capacity. An engine answers when it has handled the messages, as it does for reliable posts.
   if (message.awaits_departure && to.where.ref) message.query = asks_for_room;
   message_scope scope{to.context(), to.source, &through};
-  if (!through.is_own) scope.receiver = through.peer;
   auto arguments = remote_actor::encode_arguments(message);
   if (!arguments) {
     to.fail(std::move(message), to_caf(arguments.error()), host);
@@ -97,10 +96,6 @@ bool session_channel::send(remote_actor& to, outgoing&& message, compat::host_ty
 bool session_channel::send_now(remote_actor& to, outgoing&& message, compat::host_type* host) {
   auto* const through = connected();
   if (!through) return posts_.send(to, std::move(message), host);
-  if (!through->is_own && !has_granted_ && message.kind == call_kind::call) { // the router sees no call in a session
-    to.context().handles.grant_callbacks(to.source, through->peer, false);
-    has_granted_ = true;
-  }
   if (!through->until_hello.is_blocked()) return send_through(*through, to, std::move(message), host);
   auto step = [through, &to, alive = to.handle(), held = std::make_shared<outgoing>(std::move(message))](
                   compat::host_type* later) { send_through(*through, to, std::move(*held), later); };

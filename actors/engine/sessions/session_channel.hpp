@@ -68,7 +68,6 @@ private:
   hold_back_queue own_queue_;
   bool blocks_node_queue_ = false; ///< belongs to the thread that seeks
   std::atomic<bool> awaits_way_{false};
-  std::atomic<bool> has_granted_{false}; ///< callbacks, from the receiver's node to the sending engine
 
   // The lock of the handle_table guards the steps away from `unknown`, and `failure_`.
   std::atomic<state> state_{state::unknown};

@@ -182,7 +182,6 @@ std::vector<post> session_table::take_posts(compat::host_type* host) {
 void session_table::attach(router& of_node) {
   router_ = &of_node;
   routes.attach(of_node);
-  if (has_own_system()) of_node.known().also_know([this](const identity& node) { return is_own(node); });
 }
 
 void session_table::link_changed(const identity& peer) {
@@ -308,7 +307,7 @@ expected<caf::strong_actor_ptr> session_table::gateway_for(const session& s, con
   const auto* engine = router_->engines().find(frame.to);
   if (!engine || engine->is_durable || !engine->reads_call_headers)
     return error{errc::engine_down, "the engine is not running"};
-  // The peers of an own system may call whatever has no rule, as with CAF's middleman.
+  // The peers of an own system may call every engine, as with CAF's middleman.
   if (!s.is_own)
     HANSE_CHECK(router_->check_default_rule(*engine, {frame.from ? frame.from : s.peer, s.peer}, frame.body.view()));
   if (frame.protocol) HANSE_CHECK(negotiate(engine->protocols, *frame.protocol));

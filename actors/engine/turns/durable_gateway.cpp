@@ -119,6 +119,12 @@ verdict durable_gateway::admit_event(const identity& publisher, const identity& 
   return verdict_on_events(*core, *gate_, publisher);
 }
 
+/// Only a stored event can come before its subscription. The subscription of an earlier run has let that one in.
+std::span<const handler_types> durable_gateway::handlers_for_events(const identity& topic) {
+  const auto subscribed = durable_->event_handlers.find(topic);
+  return subscribed != durable_->event_handlers.end() ? subscribed->second : engine_gateway::handlers_for_events(topic);
+}
+
 /// A refused message that its sender still has is the sender's matter. Any other must not get lost.
 void durable_gateway::note_unreadable(const arrival& a, const error& why) {
   const bool is_event = !a.in.peer && a.in.message.destination != engine_id;

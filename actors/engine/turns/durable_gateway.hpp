@@ -16,6 +16,7 @@ private:
   void receive(std::vector<inbound>& messages, compat::host_type* host) override;
   void close(compat::host_type* host) override;
   verdict admit_event(const identity& publisher, const identity& topic) override;
+  std::span<const handler_types> handlers_for_events(const identity& topic) override;
   void note_unreadable(const arrival& a, const error& why) override;
 
   void queue_for_turns(std::vector<inbound> messages, compat::host_type* host);

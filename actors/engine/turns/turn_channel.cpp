@@ -11,7 +11,6 @@ namespace {
 void add_to_commit(durable_engine& turn, remote_actor& to, outgoing message) {
   message.deadline_ms = 0; // it is repeated until it has an outcome
   message_scope scope{to.context(), to.source};
-  scope.receiver = to.where.at;
   auto arguments = remote_actor::encode_arguments(message);
   if (!arguments) return turn.spoil(arguments.error());
   const auto& how = to.plan_for(message, *arguments, std::move(scope.passed), call_form::with_result);

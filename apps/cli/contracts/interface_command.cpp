@@ -5,6 +5,7 @@
 #include "hanse/cli/contracts/interface_fit.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/engines.hpp"
 #include "hanse/control/requests/messages.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/routes.hpp"
@@ -80,9 +81,13 @@ control_result engines_of_running(command_context& c, const std::string& engine)
   return error{errc::not_found, engine + " is no file and no running engine; see `hanse engines`"};
 }
 
+bool is_plugin_name(const std::string& text) {
+  return text.ends_with(".so") || text.contains(".so.");
+}
+
 /// Returns {"engines": […]} for a plug-in, a saved description, or a running engine.
 control_result describe_engines(command_context& c, const std::string& what) {
-  if (what.ends_with(".so") || what.find(".so.") != what.npos) return engines_of_plugin(what);
+  if (is_plugin_name(what)) return engines_of_plugin(what);
   if (!is_json_name(what)) return engines_of_running(c, what);
   HANSE_TRY(const auto text, read_text_file(what, json_file_size_max));
   HANSE_TRY(auto saved, parse_json(plain_json(text), description_depth_max));
@@ -101,6 +106,10 @@ void engine_describe(command_context& c, const std::string& what) {
       for (const auto& h : e.value("continuations", json::array()))
         c.out << "  only for its objects: " << field(h, "text") << '\n';
     }
+    // Partners get the description, so the rule is no part of it. Only an engine of this node has one to show.
+    if (is_plugin_name(what) || is_json_name(what)) return;
+    if (const auto own = ask_node(c.socket(), engine_admits_request{what}, std::chrono::seconds{15}))
+      c.out << "admits " << printable(own->rule) << '\n';
   });
 }
 

@@ -35,12 +35,13 @@ struct started_engine : named_engine {
 struct kept_engine : named_engine {
   std::string type = {}, state = {}, to = {};
   std::optional<std::uint32_t> generation = {};
-  std::optional<std::string> reason = {};
+  std::optional<std::string> reason = {}, admits = {};
 
   void fields(field_list& f) {
     named_engine::fields(f);
     f("type", type);
     f("state", state);
+    f("admits", admits, "its access rule, in words");
     f("to", to, "where it moves");
     f("generation", generation);
     f("reason", reason, "why it cannot run");
@@ -55,6 +56,28 @@ struct stored_engines_request {
     std::vector<kept_engine> engines = {};
 
     void fields(field_list& f) { f("engines", engines); }
+  };
+};
+
+struct engine_admits_request {
+  static constexpr request_info info{"engine_admits", audience::scripts, "Reports what `hanse engine admits` shows."};
+  std::string engine = {}, party = {};
+
+  void fields(field_list& f) {
+    f("engine", engine).required();
+    f("party", party, "a node or an engine");
+  }
+
+  struct reply {
+    std::string rule = {};
+    std::optional<bool> admitted = {};
+    std::optional<std::string> reason = {};
+
+    void fields(field_list& f) {
+      f("rule", rule, "in words");
+      f("admitted", admitted, "whether `party` may call any handler");
+      f("reason", reason);
+    }
   };
 };
 
@@ -529,6 +552,6 @@ using engine_requests =
                  rekey_engine_request, delete_engine_request, engine_keys_request, engine_get_request,
                  engine_objects_request, engine_states_request, engine_set_states_request, engine_waiting_request,
                  engine_object_request, engine_set_aside_request, engine_retry_request, engine_drop_request,
-                 engine_spread_request>;
+                 engine_spread_request, engine_admits_request>;
 
 } // namespace hanse::app

@@ -49,6 +49,7 @@ struct listed_peer {
   std::optional<std::int64_t> clock_ahead_ms = {};
   std::optional<double> loss = {};
   std::uint64_t sent = 0, received = 0, messages_sent = 0, messages_received = 0, queued = 0, queued_bytes = 0;
+  std::string kind = {};
 
   void fields(field_list& f) {
     f("identity", id);
@@ -60,8 +61,9 @@ struct listed_peer {
     f("connected", connected);
     f("relayed", relayed);
     f("permanent", permanent, "the node keeps dialling it");
+    f("kind", kind, "`stranger`, `established`, `added` or `own`");
     f("added", added);
-    f("known", known);
+    f("known", known, "a bare name may mean one of its engines");
     f("trust", trust);
     f("reputation", reputation);
     f("rtt_us", rtt_us).or_null();
@@ -185,8 +187,7 @@ struct forget_request {
     void fields(field_list& f) {
       f("identity", id);
       f("name", name);
-      f("known", known,
-        "true if the peer is still [known](access-control.md#the-default-rule), as a member of a private domain");
+      f("known", known, "true if the peer is still a member of a private domain of this node");
     }
   };
 };

@@ -42,6 +42,17 @@ struct program_event {
   }
 };
 
+/// The handlers that an engine lets one party call back.
+struct program_grant {
+  identity party = {};
+  std::vector<std::string> handlers = {};
+
+  void fields(field_list& f) {
+    f("party", party, "an engine or a node").required();
+    f("handlers", handlers, "none ends the grant");
+  }
+};
+
 // --- from the program ---
 
 struct call_of_program {
@@ -83,12 +94,14 @@ struct line_of_program {
   std::vector<call_of_program> calls = {};
   std::vector<answer_of_program> answers = {};
   std::vector<program_event> events = {};
+  std::vector<program_grant> grants = {};
   std::optional<std::uint64_t> begun = {}, started = {};
 
   void fields(field_list& f) {
     f("calls", calls);
     f("answers", answers);
     f("events", events);
+    f("grants", grants, "for [callbacks](access-control.md#callbacks)");
     f("begun", begun, "how many calls without an `id` the program has begun so far");
     f("started", started, "the `id` of a call with `mark` that the program has begun");
   }

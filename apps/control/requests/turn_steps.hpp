@@ -63,6 +63,7 @@ struct message_turn {
   std::optional<bytes> state = {};
   std::optional<std::uint64_t> promise = {};
   std::optional<sender_origin> origin = {};
+  std::optional<std::vector<std::string>> handlers = {};
 
   void fields(field_list& f) {
     f("from", from);
@@ -75,6 +76,7 @@ struct message_turn {
     deadline.fields(f);
     f("handler", handler, "of a gap, or of an object's timer or continuation");
     f("object", object, "the key of that object");
+    f("handlers", handlers, "of an event: those that its subscription names");
     f("gap", gap);
     f("outcomes", outcomes);
     f("state", state, "of the object that the turn brings along");
@@ -321,14 +323,20 @@ struct drop_given_up : numbered_step {
 
 // Topics, domains and the log.
 
+struct grant : program_grant {
+  static constexpr const char* kind = "grant";
+};
+
 struct subscribe {
   static constexpr const char* kind = "subscribe";
   std::string topic = {}, on_gap = {};
   std::int64_t history = 0;
   bool wait_for_replicas = true;
+  std::vector<std::string> handlers = {};
 
   void fields(field_list& f) {
     f("topic", topic).required();
+    f("handlers", handlers, "those that the events may reach").required();
     f("history", history);
     f("on_gap", on_gap, "without it, the program gets no gaps");
     f("wait_for_replicas", wait_for_replicas);

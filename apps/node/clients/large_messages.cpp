@@ -44,7 +44,7 @@ expected<std::shared_ptr<void>> join_pieces(internal::proxy_context& context, en
 
 expected<unit> check_joined(const internal::proxy_context& context, std::shared_ptr<const engine_access> access,
                             const inbound& in) {
-  const internal::gate rules{.host = context.services->self, .access = std::move(access)};
+  const internal::gate rules{.host = context.services->self, .access = std::move(access), .is_in_program = true};
   const auto decided =
       rules.decide(internal::visit_of(in.message, in.peer, internal::read_call(in.message.body.view())));
   if (!decided) return decided.why;

@@ -157,6 +157,7 @@ private:
   expected<unit> take(const json& message) {
     HANSE_TRY(auto line, read_of_program<line_of_program>(message));
     for (const auto& event : line.events) context->event(event.name, fields_of_event(event));
+    for (auto& g : line.grants) HANSE_CHECK(internal::grant(core_, id_, g.party, std::move(g.handlers), false));
     calls_->take(line);
     for (auto& call : line.calls) HANSE_CHECK(take_call(call));
     return ok();
@@ -333,10 +334,11 @@ expected<unit> program_engines::claim(engine_host& h, engine_entry& e, const acc
   record.id = e.id;
   record.name = e.name;
   record.key_file = keys_.of_program(e.name);
+  record.serves = e.serves;
   record.access = given;
   record.access = h.keep_rules(e.id, record);
   e.advert_version = record.version;
-  HANSE_TRY(e.access, internal::access_of(*parts_.node->core(), record.access));
+  HANSE_TRY(e.access, internal::access_of(*parts_.node->core(), record.access, e.id, e.serves));
   if (known || is_durable || !secret.empty() || record.access != access_rules{}) HANSE_CHECK(h.records().save(record));
   return ok();
 }
@@ -394,7 +396,7 @@ expected<empty_reply> program_engines::host(const host_engine_request& request, 
       parts_.node->services().log(log_level::error, "operation_failed", {{"reason", to_string(saved.error())}});
   };
   if (e.name.empty()) {
-    HANSE_TRY(e.access, internal::access_of(*parts_.node->core(), std::move(rules)));
+    HANSE_TRY(e.access, internal::access_of(*parts_.node->core(), std::move(rules), e.id, e.serves));
   } else {
     HANSE_CHECK(claim(*records, e, rules, secret, is_durable));
   }

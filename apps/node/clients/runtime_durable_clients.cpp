@@ -120,6 +120,7 @@ private:
     std::uint32_t history = 0;
     std::string on_gap = {}; ///< empty: the program gets no gaps
     bool wait_for_replicas = true;
+    std::vector<std::string> handlers = {};
   };
 
   /// What the open turn does to the subscription of one topic, if it commits.
@@ -206,6 +207,8 @@ private:
       if (m.destination != id_) line.to = m.destination;
       if (m.kind != message_kind::ask) line.one_way = true;
       if (is_event()) line.is_event = true;
+      if (const auto terms = terms_.find(m.destination); is_event() && terms != terms_.end())
+        line.handlers = terms->second.handlers;
       if (m.source == host_.id()) line.by_operator = true;
       line.deadline = deadline_of(message_, host_.services());
       if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler))
@@ -280,11 +283,11 @@ private:
     static const auto known =
         table_of<steps::get, steps::scan, steps::put, steps::erase, steps::set_timer, steps::cancel_timer, steps::now,
                  steps::random, steps::send, steps::on_given_up, steps::given_up, steps::send_again,
-                 steps::drop_given_up, steps::subscribe, steps::unsubscribe, steps::publish, steps::domain_get,
-                 steps::domain_keys, steps::domain_set, steps::domain_erase, steps::event, steps::commit, steps::abort,
-                 steps::open_object, steps::take_object, steps::close_object, steps::postpone,
-                 steps::hold_failed_objects, steps::promise, steps::take_promise, steps::answer, steps::ask,
-                 steps::set_object_timer, steps::cancel_object_timer>();
+                 steps::drop_given_up, steps::grant, steps::subscribe, steps::unsubscribe, steps::publish,
+                 steps::domain_get, steps::domain_keys, steps::domain_set, steps::domain_erase, steps::event,
+                 steps::commit, steps::abort, steps::open_object, steps::take_object, steps::close_object,
+                 steps::postpone, steps::hold_failed_objects, steps::promise, steps::take_promise, steps::answer,
+                 steps::ask, steps::set_object_timer, steps::cancel_object_timer>();
     if (line.size() != 1 || !line.contains("steps") || !line["steps"].is_array())
       return error{errc::bad_value, "expected an object with only a list of \"steps\""};
     for (auto& step : line["steps"]) {
@@ -420,6 +423,10 @@ private:
   expected<unit> perform(steps::send_again step) { return engine_->take_given_up(step.number, true); }
   expected<unit> perform(steps::drop_given_up step) { return engine_->take_given_up(step.number, false); }
 
+  expected<unit> perform(steps::grant step) {
+    return internal::grant(*host_.core(), id_, step.party, std::move(step.handlers), true);
+  }
+
   expected<unit> perform(steps::publish step) {
     HANSE_TRY(const auto topic, resolve_topic(parts_, step.topic));
     HANSE_CHECK(check_body(step.msgpack, body_size_max));
@@ -474,8 +481,8 @@ private:
     HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, step.topic));
     if (step.history < 0 || step.history > std::int64_t{topic_history_max})
       return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
-    changes_[topic].begins =
-        subscription_terms{static_cast<std::uint32_t>(step.history), step.on_gap, step.wait_for_replicas};
+    changes_[topic].begins = subscription_terms{static_cast<std::uint32_t>(step.history), step.on_gap,
+                                                step.wait_for_replicas, std::move(step.handlers)};
     return ok();
   }
 

@@ -378,9 +378,9 @@ expected<unit> examine_refusals(const node_parts& n, const std::vector<peer_info
                             duration_text(age_us));
     if (r.destination) says = target + " at " + says;
     if (!r.why.empty()) says += ": " + printable(r.why);
-    const auto advice =
-        std::format("If that should work, run `hanse add {}` {}{}.", to_string(r.of), is_here ? "here" : "at that node",
-                    r.destination ? ". If the engine states a rule, change that rule instead" : "");
+    const auto advice = std::format(
+        "If that should work, run `hanse add {}` {}{}.", to_string(r.of), is_here ? "here" : "at that node",
+        r.destination ? ". If `hanse engine list` shows no added peers in the rule, change the rule instead" : "");
     const auto subject =
         to_short_string(is_here ? r.of : r.by) + (is_here ? " at " : " for ") + (r.destination ? target : "relay");
     const auto found = finding("refused", false, std::move(says), advice, subject);

@@ -1,12 +1,14 @@
 // The control commands that start, stop, show and delete engines.
 #include "hanse/actors/base/services.hpp"
 #include "hanse/actors/durable/internal/last_answers.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/name_bindings.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/runtime_access.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/config/access_config.hpp"
 #include "hanse/node/hosting/engine_rekeying.hpp"
@@ -226,7 +228,9 @@ expected<named_engine> delete_engine(guarded_engines& engines, const delete_engi
   return named_engine{e.id, e.name};
 }
 
-expected<stored_engines_request::reply> list_stored_engines(guarded_engines& engines, const stored_engines_request&) {
+expected<stored_engines_request::reply> list_stored_engines(const node_parts& n, guarded_engines& engines,
+                                                            const stored_engines_request&) {
+  HANSE_TRY(const auto name_of, namer_of(n));
   const auto h = engines.lock();
   std::vector<kept_engine> list;
   for (const auto& [id, e] : h->records().all()) {
@@ -242,6 +246,9 @@ expected<stored_engines_request::reply> list_stored_engines(guarded_engines& eng
     list.push_back({{id, e.name}, e.type, state, e.to});
     if (copy) list.back().generation = copy->generation;
     if (trouble != errc::none) list.back().reason = trouble.detail;
+    if (e.place != engine_place::here) continue;
+    if (const auto access = internal::access_of(*n.node->core(), h->rules_of(e), id, e.serves))
+      list.back().admits = rule_in_words(access->get(), name_of);
   }
   return stored_engines_request::reply{std::move(list)};
 }
@@ -344,7 +351,8 @@ command_table engine_commands(const node_parts& n, guarded_engines& engines) {
           serve<stop_engine_request>(stop_engine, engines),
           serve<rekey_engine_request>(rekey, engines),
           serve<delete_engine_request>(delete_engine, engines),
-          serve<stored_engines_request>(list_stored_engines, engines),
+          serve<stored_engines_request>(list_stored_engines, n, engines),
+          serve<engine_admits_request>(engine_admits, n),
           serve<engine_keys_request>(engine_keys, engines),
           serve<engine_get_request>(engine_get, engines),
           serve<engine_objects_request>(engine_objects, engines),

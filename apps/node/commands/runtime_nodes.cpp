@@ -72,6 +72,8 @@ listed_peer listing_of(const peer_info& p) {
                      .messages_received = p.load.messages_in,
                      .queued = p.load.queued_messages,
                      .queued_bytes = p.load.queued_bytes};
+  constexpr std::array kinds{"stranger", "established", "added", "own"};
+  listed.kind = kinds.at(std::to_underlying(p.kind));
   if (const auto address = address_of_link(p); !address.empty()) {
     listed.address = address;
     listed.transport = address.substr(0, address.find(':'));

@@ -15,6 +15,9 @@ nlohmann::json json_of_callers(const caller_set& set) {
   if (set.domain)
     j.update({{set.members ? "some_members_of" : "members_of", to_string(set.domain)}, {"level", set.level_max}});
   for (const auto& id : set.members.value_or(std::vector<identity>{})) j["members"].push_back(to_string(id));
+  for (const auto& id : set.more_domains) j["more_domains"].push_back(to_string(id));
+  if (set.has_added_peers) j["added_peers"] = true;
+  if (set.is_default) j["is_default"] = true;
   return j;
 }
 
@@ -32,6 +35,11 @@ expected<caller_set> stored_caller_set(const nlohmann::json& j) {
     }
   }
   set.is_anybody = j.value("anybody", false);
+  set.has_added_peers = j.value("added_peers", false);
+  set.is_default = j.value("is_default", false);
+  for (const auto& text : j.value("more_domains", std::vector<std::string>{})) {
+    HANSE_TRY(set.more_domains.emplace_back(), identity::parse(text));
+  }
   for (const auto& text : j.value("identities", std::vector<std::string>{})) {
     HANSE_TRY(set.identities.emplace_back(), identity::parse(text));
   }
@@ -53,6 +61,7 @@ std::vector<identity> read_caller_identities(object_reader& in, const char* key,
 caller_set read_caller_set(object_reader& in, const domain_finder& find_domain) {
   caller_set set;
   set.is_anybody = in.flag("anybody");
+  set.has_added_peers = in.flag("added_peers");
   set.identities = read_caller_identities(in, "identities", "an engine, node or group");
   const bool lists_members = in.has("members");
   if (auto members = read_caller_identities(in, "members", "a node"); lists_members) set.members = std::move(members);
@@ -66,7 +75,7 @@ caller_set read_caller_set(object_reader& in, const domain_finder& find_domain) 
   } else {
     in.problem("members_of", "expected a domain, found \"" + domain + "\": " + id.error().detail);
   }
-  if (set.is_anybody && (set.domain || !set.identities.empty()))
+  if (set.is_anybody && (set.domain || set.has_added_peers || !set.identities.empty()))
     in.problem("anybody", "anybody may call, or only some; not both");
   return set;
 }

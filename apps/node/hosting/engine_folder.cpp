@@ -33,6 +33,7 @@ expected<engine_record> parse_engine_record(const std::string& text) try {
   j.at("refused").get_to(e.refused);
   j.at("to").get_to(e.to);
   e.secret_hash = j.value("secret_hash", "");
+  e.has_old_default = !j.contains("has_one_rule");
   e.key_file = j.at("key_file").get<std::string>();
   e.file = j.at("file").get<std::string>();
   e.temporary = j.at("temporary").get<std::string>();
@@ -114,6 +115,7 @@ std::string engine_folder::text_of(const engine_record& e) const {
   j["imported"] = e.imported;
   j["refused"] = e.refused;
   j["to"] = e.to;
+  if (!e.has_old_default) j["has_one_rule"] = true;
   if (!e.secret_hash.empty()) j["secret_hash"] = e.secret_hash;
   // The folder may be restored elsewhere. A key outside of it is found by the configuration.
   j["key_file"] = contains(e.key_file) ? e.key_file.lexically_relative(directory_).string() : "";

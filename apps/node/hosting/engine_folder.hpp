@@ -30,6 +30,8 @@ struct engine_record : engine_config {
   std::string to;             ///< the node that it is leaving for, if that is known
   std::string secret_hash;    ///< a program needs the secret with this hash to run the engine; empty: it needs none
 
+  bool has_old_default = false; ///< a release before 0.11 has stored it; see migrations/old_default_rule.hpp
+
   /// During an export or import: the user's file, and the hidden name that it has meanwhile.
   std::filesystem::path file, temporary;
   bool is_configured = false; ///< not stored

@@ -35,9 +35,7 @@ expected<unit> engine_host::run(const engine_record& e, key_pair key) {
   options.advert_version = e.version;
   options.serves = e.serves;
   options.peers = e.peers;
-  options.callers = e.access.callers;
-  // An echo knows nothing, and lets newcomers test their link.
-  if (!options.callers && e.type == "echo" && node_->core()->has_default_rule) options.callers = caller_set::anybody();
+  options.callers = rules_of(e).callers;
   options.handler_callers = e.access.handler_callers;
   if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
   node_->core()->catalog->keep_rules(e.id, {}); // the record has all rules that still hold
@@ -49,6 +47,13 @@ expected<unit> engine_host::run(const engine_record& e, key_pair key) {
   const auto started = spawned ? ok() : spawned.error();
   note_start(e.id, started);
   return started;
+}
+
+access_rules engine_host::rules_of(const engine_record& e) const {
+  auto rules = e.access;
+  // An echo knows nothing, and lets newcomers test their link.
+  if (!rules.callers && e.type == "echo" && node_->core()->has_default_rule) rules.callers = caller_set::anybody();
+  return rules;
 }
 
 void engine_host::note_start(const identity& engine, const expected<unit>& started) {
@@ -67,7 +72,7 @@ access_rules engine_host::keep_rules(const identity& engine, const engine_config
   const auto& given = config.access;
   auto rules = with_earlier_rules(given, records_.earlier_rules(engine, config));
   const auto is_kept = [&given](const auto& rule) { return !given.handler_callers.contains(rule.first); };
-  if ((!given.callers && rules.callers && !rules.callers->is_anybody) ||
+  if ((!given.callers && rules.callers && !rules.callers->is_anybody && !rules.callers->is_default) ||
       std::ranges::any_of(rules.handler_callers, is_kept))
     node_->services().log(
         log_level::warning, "rules_kept",

@@ -35,6 +35,7 @@ public:
 
   /// Returns the rules for an engine that is started with `config`: see with_earlier_rules. Logs if it keeps any.
   access_rules keep_rules(const identity& engine, const engine_config& config) const;
+  access_rules rules_of(const engine_record& e) const; ///< with which the engine runs
 
   bool is_running(const identity& engine) const;
 

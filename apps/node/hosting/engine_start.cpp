@@ -2,6 +2,7 @@
 
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/node/commands/names.hpp"
+#include "hanse/node/migrations/old_default_rule.hpp"
 #include "hanse/node/migrations/old_moves.hpp"
 #include "hanse/node/moves/runtime_moves.hpp"
 #include "hanse/node/moves/staged_restore.hpp"
@@ -70,6 +71,7 @@ expected<unit> record_configured_engines(engine_host& h, const std::vector<engin
 expected<unit> start_engines(engine_host& h, node& n, std::vector<engine_config> configured) {
   for (auto& e : configured) HANSE_CHECK(add_named_domains(n, e));
   HANSE_CHECK(h.open(n));
+  HANSE_CHECK(keep_old_default_rules(h));
   std::map<identity, key_pair> keys;
   HANSE_CHECK(record_configured_engines(h, configured, keys));
   HANSE_CHECK(adopt_earlier_moves(h));

@@ -1,6 +1,7 @@
 #include "hanse/node/moves/runtime_moves.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
@@ -13,6 +14,7 @@
 #include "hanse/node/migrations/old_moves.hpp"
 #include "hanse/node/moves/staged_restore.hpp"
 #include "hanse/node/objects/remembered_exports.hpp"
+#include "hanse/protocols/routing/peer_book.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/text/text_file.hpp"
 
@@ -31,6 +33,7 @@ struct exported_engine {
   key_pair key;
   bool has_data = false;
   bool has_only_keys = false; ///< it has no data, and its idempotency keys travel in the data's place
+  peer_book::grant_list grants = {};
 
   streamed_rows rows() const { return has_only_keys ? streamed_rows::idempotency_keys : streamed_rows::data; }
 };
@@ -43,6 +46,7 @@ json describe_export(const exported_engine& x) {
             {"advert_version", x.engine.version},
             {"seed", x.key.with_seed([](auto view) { return to_hex(view); })}});
   if (!x.engine.secret_hash.empty()) j["secret_hash"] = x.engine.secret_hash;
+  for (const auto& [party, handlers] : x.grants) j["grants"][to_string(party)] = handlers;
   if (x.has_only_keys) j["only_idempotency_keys"] = true;
   return j;
 }
@@ -63,6 +67,10 @@ expected<exported_engine> parse_export(const json& j) try {
   j.at("advert_version").get_to(e.version);
   HANSE_CHECK(read_settings(j, e));
   e.secret_hash = j.value("secret_hash", "");
+  for (const auto& [text, handlers] : j.value("grants", std::map<std::string, std::vector<std::string>>{})) {
+    HANSE_TRY(const auto party, identity::parse(text));
+    x.grants[party] = handlers;
+  }
   if (e.name.find('/') != e.name.npos) return error{errc::bad_value, "an engine's name has no \"/\""};
   return x;
 } catch (const json::exception& x) { // thrown if a key is missing or has another type
@@ -160,7 +168,28 @@ expected<left_engine> stop_for_export(engine_host& h, const std::string& name,
   return answer;
 }
 
-expected<left_engine> answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeated) {
+/// Spells out what the engine's rule takes from this node, so that the engine admits the same parties at its next one.
+expected<unit> detach_rule(node& host, exported_engine& x) {
+  const auto& core = *host.core();
+  auto& rules = x.engine.access;
+  if (!rules.callers && x.engine.type != "echo") rules.callers = default_rule(core.default_callers, x.engine.serves);
+  auto added = core.peers->added();
+  HANSE_TRY(const auto peers, host.peers());
+  for (const auto& p : peers)
+    if (p.kind == peer_kind::added && !p.is_added) added.push_back(p.id); // a node of an experiment
+  added.push_back(host.id());
+  const auto detach = [&](caller_set& set) {
+    std::erase_if(set.identities, [&](const identity& id) { return core.services->expelled->covers(id, {}); });
+    if (std::exchange(set.has_added_peers, false)) set.identities.append_range(added);
+  };
+  if (rules.callers) detach(*rules.callers);
+  for (auto& [handler, set] : rules.handler_callers) detach(set);
+  x.grants = core.peers->grants_of(x.engine.id);
+  return ok();
+}
+
+expected<left_engine> answer_with_engine(engine_host& h, exported_engine x, bool is_repeated) {
+  HANSE_CHECK(detach_rule(h.node(), x));
   const auto& passphrase = h.keys().passphrase();
   left_engine answer{{x.engine.id, x.engine.name}};
   answer.engine = describe_export(x);
@@ -388,8 +417,8 @@ expected<started_engine> end_arrival(engine_host& h, const engine_record& arrivi
     return error{errc::stale,
                  why.substr(0, why.find(". ")) + ". If that one is lost, import this one with --take-over"};
   }
-  if (const auto& callers = e.access.callers;
-      started && callers && callers->domain && h.node().core()->level_of(callers->domain, h.node().id()) == level_none)
+  if (const auto& callers = e.access.callers; started && callers && !callers->is_default && callers->domain &&
+                                              h.node().core()->level_of(callers->domain, h.node().id()) == level_none)
     h.node().services().log(log_level::warning, "rule_names_foreign_domain",
                             {{"engine", e.name},
                              {"reason", "it takes calls from the members of " + to_string(callers->domain) +
@@ -432,6 +461,8 @@ expected<started_engine> start_imported(guarded_engines& engines, const import_e
   if (x.has_data && stream == nullptr)
     return error{errc::truncated, "the data of " + e.name + " is incomplete; move it, or import a whole file"};
   if (x.has_only_keys && stream != nullptr) HANSE_CHECK(stream->finish());
+  for (const auto& [party, handlers] : x.grants)
+    HANSE_CHECK(internal::grant(*h->node().core(), e.id, party, handlers, true));
   const auto stored = x.has_data ? stream->finish() : begin_arrival(*h, e, x.key);
   auto answer = stored ? end_arrival(*h, e, r.take_over) : stored.error();
   HANSE_CHECK(complete_move(*h, e.id));

@@ -14,7 +14,7 @@ from typing import Any
 from . import deadlines
 from .connection import Line, Link, error_in
 from .domains import Domain, text_of_value
-from .engines import Engine
+from .engines import Engine, names_of_handlers
 from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
 from .handlers import Unhandled, log_failure, outcome_of_raising, pack_answer, report_failure, why_of
@@ -155,6 +155,7 @@ class Context:
     def __init__(self, peers: Mapping[str, str] | None = None) -> None:
         self._own_turn: Turn | None = None
         self._gap_methods: set[str] = set()  # that the constructor has named
+        self._unchecked_names: set[str] = set()  # of handlers, in this turn; the constructor names them before they exist
         self._holds_failed_objects = False
         self.identity = ""  # the engine's, which is also the caller of its timers
         self.destination = ""  # of the present message: the engine, a domain that it serves, or a topic
@@ -222,17 +223,18 @@ class Context:
         """Deletes the dead letter with this number."""
         self._turn().add({"do": "drop_given_up", "number": operator.index(number)})
 
-    def subscribe(self, topic: str | Topic, history: int = 0, *, on_gap: str | None = None, wait_for_replicas: bool = True) -> None:
+    def subscribe(self, topic: str | Topic, history: int = 0, *, handlers: Sequence[str], on_gap: str | None = None,
+                  wait_for_replicas: bool = True) -> None:
         """Makes the events of a topic messages of the engine. Call it in the constructor. The first time, the engine gets
         `history` earlier events; later it continues after the last one that it has committed.
 
-        An event counts as a call of its publisher, so the engine's rules and the node's bans hold for it. The node logs
-        `event_refused` for an event that they refuse.
+        The events reach only the methods that `handlers` names. The engine's stated rules and the node's bans hold for their
+        publishers. The node logs `event_refused` for an event that they refuse.
 
         `on_gap` names a method that gets a `Gap` in place of events that the engine will never get. It runs as a turn, and
         takes no caller. Begin its name with "_", so that no message reaches it. `Topic.subscribe` explains `wait_for_replicas`."""
         step = {"do": "subscribe", "topic": str(getattr(topic, "identity", topic)), "history": operator.index(history),
-                "wait_for_replicas": bool(wait_for_replicas)}
+                "handlers": self._handler_names(handlers), "wait_for_replicas": bool(wait_for_replicas)}
         if on_gap is not None:
             step["on_gap"] = text_of(on_gap, "the name of a method")
             self._gap_methods.add(on_gap)
@@ -241,6 +243,15 @@ class Context:
     def unsubscribe(self, topic: str | Topic) -> None:
         """Ends a subscription, and forgets which events the engine has had."""
         self._turn().add({"do": "unsubscribe", "topic": str(getattr(topic, "identity", topic))})
+
+    def grant(self, party: str, handlers: Sequence[str]) -> None:
+        """Like `Engine.grant`. The grant takes effect at once, and outlasts a restart."""
+        self._turn().add({"do": "grant", "party": text_of(party, "an identity"), "handlers": self._handler_names(handlers)})
+
+    def _handler_names(self, handlers: Sequence[str]) -> list[str]:
+        names = names_of_handlers(handlers)
+        self._unchecked_names.update(names)
+        return names
 
     def event(self, name: str, /, **fields: object) -> None:
         """Reports an event in the node's log and metrics, when the turn has committed."""
@@ -301,12 +312,14 @@ class DurableEngine(Engine):
         while (turn := self._turns.get()) and not self._failure:
             message = turn.message
             self._context._own_turn = turn
+            self._context._unchecked_names.clear()
             turn.holds_failed_objects = self._context._holds_failed_objects
             deadlines.enter(message)
             keeps_state, intact_in = "start" in message and intact_in is turn.session, None
             with turn:
                 try:
                     commit: Line = {"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message))}
+                    self._handlers.check_names(self._context._unchecked_names, "a subscription or a grant")
                     if "start" in message and self._handlers.refuses_late_requests:
                         commit["refuses_late"] = True
                     if message.get("brings_objects"):

@@ -19,12 +19,18 @@ from .remotes import Receiver, Remote, Routes
 from .senders import Sender
 from .session import Session
 from .tasks import HandlerTasks
-from .values import DESCRIPTION_PROTOCOL
+from .values import DESCRIPTION_PROTOCOL, Identity
 
 CLOSE_SECONDS = 5.0  # how long to wait for the node to end an engine
 PROTOCOLS_MAX = 63  # in an advert, beside the one that marks a durable engine
 
 _USUAL_RESULTS = frozenset({type(None), bool, int, float, str, bytes, list, tuple, dict})  # `isawaitable` is slow
+
+
+def names_of_handlers(handlers: Sequence[str]) -> list[str]:
+    if isinstance(handlers, str) or not all(isinstance(name, str) for name in handlers):
+        raise BadType("bad_type", 'give a list with the names of the handlers, such as ["confirm"]')
+    return list(handlers)
 
 
 class Engine:
@@ -91,6 +97,19 @@ class Engine:
     def sender(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = True) -> Sender:
         """Like `Node.sender`, but this engine is the caller."""
         return Sender(self.remote(engine, protocol, timeout=timeout, reliable=reliable))
+
+    def grant(self, party: str, handlers: Sequence[str]) -> None:
+        """Lets an engine, or a node with all its engines, call these handlers although the default rule refuses it. Use it for
+        a callback. It replaces the earlier grant to that identity, so an empty list ends the grant. A grant never goes beyond a
+        stated rule, and it ends when the engine or its node stops."""
+        self._link.check_loop()
+        if self._is_durable:
+            raise Error("permission_denied", "a durable engine grants in its handlers, with context.grant()")
+        names = names_of_handlers(handlers)
+        self._handlers.check_names(names, "the grant")
+        if self._failure or not self._session or self._session.channel.ended.done():
+            raise Error("link_closed", "the engine does not run at its node, so the grant would be lost; await the engine first")
+        self._session.add("grants", {"party": str(Identity(party)), "handlers": names})
 
     def event(self, name: str, /, **fields: object) -> None:
         """Reports an event in the node's log and metrics, and to the checks of a scenario. Raises "link_closed" while the

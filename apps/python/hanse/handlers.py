@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 from . import deadlines
@@ -52,6 +52,11 @@ def methods_of(state: Any) -> list[tuple[str, Any]]:
     return [(name, member) for name in names if inspect.ismethod(member := getattr(state, name, None))]
 
 
+def may_reach(message: Line, handler: str) -> bool:
+    """An event reaches only the handlers that its subscription names."""
+    return "handlers" not in message or handler in message["handlers"]
+
+
 class Handlers:
     """The public methods of an object, and its `__call__`."""
 
@@ -84,7 +89,7 @@ class Handlers:
             name = reader.unpack() if reader.read_array_header() else None
         except (ValueError, msgpack.UnpackException):
             return False
-        return isinstance(name, str) and name != "__call__" and name in self._by_name
+        return isinstance(name, str) and name != "__call__" and name in self._by_name and may_reach(message, name)
 
     def check_state(self, key: str, stored: bytes) -> None:
         """Raises "schema_mismatch" unless a handler declares a type for this state."""
@@ -110,11 +115,18 @@ class Handlers:
             body = unpack_checked(message["msgpack"])
         except Error as e:
             raise Unhandled(e.code, e.detail) from None
-        if body and isinstance(body[0], str) and body[0] in self._by_name and body[0] != "__call__":
-            return self._call(self._by_name[body[0]], message, body[1:])
-        if "__call__" in self._by_name:
-            return self._call(self._by_name["__call__"], message, body)
-        raise Unhandled("schema_mismatch", "the engine has no such handler")
+        is_named = bool(body) and isinstance(body[0], str) and body[0] in self._by_name and body[0] != "__call__"
+        name = body[0] if is_named else "__call__"
+        if name not in self._by_name:
+            raise Unhandled("schema_mismatch", "the engine has no such handler")
+        if not may_reach(message, name):
+            raise Unhandled("schema_mismatch", f'the subscription does not list the handler "{name}"')
+        return self._call(self._by_name[name], message, body[1:] if is_named else body)
+
+    def check_names(self, names: Iterable[str], naming: str) -> None:
+        """Raises "bad_value" for a name that is no handler. `naming` is the thing that has the names."""
+        for name in (name for name in names if name not in self._by_name):
+            raise BadValue("bad_value", f'{naming} names "{name}", but the engine\'s handlers are: {" ".join(self._by_name)}')
 
     def _call(self, handler: _Handler, message: Line, values: list[Any]) -> Any:
         if not self._shedder or "timeout_ms" not in message:

@@ -48,7 +48,7 @@ class Session:
         self._loop = asyncio.get_running_loop()
         self._called = called
         self._callers = Callers()
-        self._output: dict[str, list[bytes]] = {"events": [], "answers": [], "calls": []}
+        self._output: dict[str, list[bytes]] = {"events": [], "grants": [], "answers": [], "calls": []}
         self._output_bytes = 0
         self._output_since = 0.0
         self._ids = itertools.count(1)

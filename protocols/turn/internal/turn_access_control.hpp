@@ -13,7 +13,10 @@ class turn_access_control {
 public:
   explicit turn_access_control(const turn_config& config) : config_(config) {}
 
-  void describe(const engine_entry& entry) { access_ = {config_.node, entry.access, entry.supervisors, true}; }
+  void describe(const engine_entry& entry) {
+    access_ = {config_.node, entry.access, entry.supervisors, true};
+    access_.is_in_program = entry.is_in_program;
+  }
   void set_domains_loading(bool are_loading) noexcept { are_domains_loading_ = are_loading; }
 
   /// Whether it cannot judge a stored message or an event yet.

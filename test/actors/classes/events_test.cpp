@@ -9,6 +9,13 @@ struct news {
   HANSE_METHODS(arrived)
 };
 
+/// Has a method of `reader` that is no event.
+struct forged_news {
+  static constexpr auto protocol = "news/1.0";
+  void announce(lot x);
+  HANSE_METHODS(announce)
+};
+
 template <class Context>
 class reader {
 public:
@@ -20,6 +27,7 @@ public:
   void announce(const lot& x) const { news_->template publish<&news::arrived>(x); }
   std::string heard() const { return heard_; }
   HANSE_METHODS(arrived, announce, heard)
+  HANSE_EVENTS(arrived)
 
 private:
   hanse::task<hanse::expected<hanse::unit>> subscribe() {
@@ -67,6 +75,22 @@ TEST_CASE_TEMPLATE("an engine that awaits its domain at its start handles nothin
   n.w.run_for(5'000);
   CHECK(seen == "tea milk ");
   CHECK(n.ask(handle.heard()) == "tea milk ");
+}
+
+TEST_CASE_TEMPLATE("no call reaches the methods of a topic, and no event reaches other methods", Context,
+                   hanse::engine_context, hanse::durable_context) {
+  three_nodes n;
+  const auto lab = n.w["b"].create_domain("lab");
+  REQUIRE(lab);
+  const auto handle = n.far<reader<Context>>();
+  n.w.run_for(10'000);
+  const auto called = n.w.ask(handle.arrived(lot{"called"}));
+  REQUIRE_FALSE(called);
+  CHECK(called.error().code == hanse::errc::permission_denied);
+  REQUIRE(lab->template topic<forged_news>("news").template publish<&forged_news::announce>(lot{"forged"}));
+  REQUIRE(lab->template topic<news>("news").template publish<&news::arrived>(lot{"milk"}));
+  n.w.run_for(5'000);
+  CHECK(n.ask(handle.heard()) == "milk ");
 }
 
 TEST_CASE_FIXTURE(three_nodes, "the next event and the cursor wait for a handler that waits") {

@@ -39,6 +39,7 @@ public:
   void headline(const std::string& line) const { context_.store().put("latest", line); }
   std::string latest() const { return context_.store().get<std::string>("latest", ""); }
   HANSE_METHODS(announce, headline, latest)
+  HANSE_EVENTS(headline)
 
 private:
   hanse::task<hanse::expected<hanse::unit>> open() {

@@ -70,7 +70,7 @@ class CallersTest(NodeTest):
             return json.loads(await self.shell("--json", "why", name))["destination"]
 
         lab = await meaning_of("lab")
-        ours = await self.b.engine("payroll/1.0", name="payroll")(Payroll)
+        ours = await self.b.engine("payroll/1.0", name="payroll", callers={"members_of": "lab"})(Payroll)
         for name in ("lab", "payroll", "b", "c"):
             await self.c.engine("payroll/1.0", name=name)(Payroll)
             await self.listed(self.a, name, 2 if name == "payroll" else 1)
@@ -81,7 +81,7 @@ class CallersTest(NodeTest):
         trusted = json.loads(await self.shell("--json", "trust", "c", "100"))
         self.assertEqual(trusted["identity"], (await self.c.status())["identity"])
 
-        twin = await self.b.engine("payroll/1.0", name="lab")(Payroll)
+        twin = await self.b.engine("payroll/1.0", name="lab", callers={"members_of": "lab"})(Payroll)
         await self.listed(self.a, "lab", 2)
         refusal = await self.shell("why", "lab", fails=True)
         self.assertTrue(lab in refusal and twin.identity in refusal, refusal)

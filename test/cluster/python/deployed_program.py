@@ -8,7 +8,7 @@ import hanse
 class Lots:
     def __init__(self, context):
         self.context = context
-        context.subscribe("recalls")
+        context.subscribe("recalls", handlers=["recalled"])
 
     def recall(self, caller, lot):
         self.context.publish("recalls", "recalled", lot)

@@ -70,7 +70,7 @@ class Counter:
 class Tally:
     def __init__(self, context: hanse.Context):
         self.store = context.store
-        context.subscribe("sales", history=100)
+        context.subscribe("sales", history=100, handlers=["sold"])
 
     def sold(self, publisher: str, amount: int) -> None:  # the event ["sold", amount]
         self.store["total"] = self.total(publisher) + amount
@@ -230,7 +230,7 @@ class Durable(NodeTest):
         await (await b.join(lab.ticket)).topic("sales")
         await self.shell("topic", "keep", "sales")
         await sales.publish("sold", 1)
-        engine = await a.durable_engine("tally/1.0", name="tally")(Tally)
+        engine = await a.durable_engine("tally/1.0", name="tally", callers={"members_of": "lab"})(Tally)
         tally = b.remote(engine.identity, "tally/1.0", reliable=True, timeout=120)
         await sales.publish("sold", 2)
         await self.until(tally.total, 3)
@@ -261,7 +261,7 @@ class Durable(NodeTest):
         class Leaves(Tally):
             def __init__(self, context):
                 super().__init__(context)
-                context.subscribe("other")
+                context.subscribe("other", handlers=["__call__"])
                 self.context = context
 
             def __call__(self, publisher):

@@ -42,7 +42,7 @@ def station(version, topics, own):
     class Station:
         def __init__(self, context):
             self.context = context
-            context.subscribe(topics[own], 1)
+            context.subscribe(topics[own], 1, handlers=["take"])
 
         def take(self, caller, lot: LOTS[version]):
             self.context.store["lot"] = dataclasses.replace(lot, hops=lot.hops + 1)

@@ -1,4 +1,4 @@
-"""An engine without a rule admits only the nodes that its node knows. Usage: run.sh HANSE known_nodes_test.py"""
+"""Whom an engine without a rule admits. Usage: run.sh HANSE known_nodes_test.py"""
 
 import asyncio
 import json
@@ -21,6 +21,9 @@ class Ledger:
 
     def pay(self, caller, payee, entry):
         self.context.send(payee, "ledger/1.0", "book", entry)
+
+    def expect_entries(self, caller, party):
+        self.context.grant(party, ["book"])
 
 
 class KnownNodes(NodeTest):
@@ -97,16 +100,23 @@ class KnownNodes(NodeTest):
         await self.shell("node", "reload")
         self.assertEqual(await self.outcome(b, ledger), "permission_denied")
 
-    async def test_a_member_of_a_private_domain_is_known_until_it_is_expelled(self):
+    async def test_joining_opens_only_the_engines_that_admit_members_and_only_until_the_expulsion(self):
         a, b, key = await self.start("a"), await self.start("b"), secrets.token_hex(32)
         await b.join((await a.create_domain("lab", psk=key)).ticket, key)
-        ledger, payee = await self.ledger(a), await self.ledger(b, "payee", callers={"anybody": True})
+        ledger, payee = await self.ledger(a, callers={"members_of": "lab"}), await self.ledger(b, "payee", callers={"anybody": True})
+        payroll = await self.ledger(a, "payroll")
         await self.settles(lambda: self.outcome(b, ledger), [])
         await self.settles(lambda: self.names_at(b), {"echo", "ledger"})
+        self.assertEqual(await self.outcome(b, payroll), "permission_denied")
+        self.assertRegex(await self.shell("engine", "list"), r"(?m)^payroll .* added peers \(default\)$")
+        self.assertRegex(await self.shell("engine", "admits", "ledger", "b"), "admitted: b .* is a member of lab")
+        self.assertRegex(await self.shell("engine", "admits", "payroll", "b"), "refused: .*hanse add")
+        self.assertRegex(await self.shell("engine", "describe", "ledger"), "admits members of lab")
+        self.assertRegex(await self.shell("peers"), r" b +\S+ +established ")
         await self.shell("domain", "expel", "lab", "b")
         await self.settles(lambda: self.outcome(b, ledger), "permission_denied")
         await b.add(await self.ticket(a))
-        await a.remote(ledger).pay(payee, ledger)  # a former member gets no callbacks
+        await a.remote(ledger).pay(payee, ledger)
         await self.settles(lambda: self.outcome(b, payee), [ledger])
         self.assertEqual(await self.outcome(b, ledger), "permission_denied")
 
@@ -121,22 +131,97 @@ class KnownNodes(NodeTest):
         await self.settles(lambda: self.outcome(a, serving), [])
         self.assertEqual(await self.outcome(a, private), "permission_denied")  # although a is the introducer of b
 
-    async def test_a_durable_engine_takes_callbacks_only_if_it_has_passed_itself_and_also_after_a_restart(self):
+    async def may_book(self, node, engine):
+        try:
+            await node.remote(engine, "ledger/1.0", timeout=60).book("called back")
+        except hanse.Error as e:
+            self.assertEqual(e.code, "permission_denied")
+            return False
+        return True
+
+    async def test_only_a_grant_opens_a_callback_and_it_outlasts_a_restart_until_the_node_is_forgotten(self):
         a, b = await self.start("a", **self.fixed("a")), await self.start("b", **PUBLIC, **self.fixed("b"))
         await b.add(await self.ticket(a))
         caller, other, service = await self.ledger(a, "caller"), await self.ledger(a), await self.ledger(b)
-        self.assertEqual(await self.outcome(b, caller), "permission_denied")
-        await a.remote(caller).pay(service, "hello")
-        await self.settles(lambda: self.outcome(b, service), ["hello"])
-        self.assertEqual(await self.outcome(b, caller), "permission_denied")
+        party = (await b.status())["identity"]
         await a.remote(caller).pay(service, caller)
-        await self.settles(lambda: self.outcome(b, service), ["hello", caller])
-        self.assertEqual([await self.outcome(b, engine) for engine in (caller, other)], [[], "permission_denied"])
+        await self.settles(lambda: self.outcome(b, service), [caller])
+        self.assertFalse(await self.may_book(b, caller))
+        await a.remote(caller).expect_entries(party)
+        self.assertEqual([await self.may_book(b, engine) for engine in (caller, other)], [True, False])
+        self.assertEqual(await self.outcome(b, caller), "permission_denied")
+        self.assertRegex(await self.shell("engine", "list"), "granted to b .*: book")
         await a.stop()
         await self.ledger(await a, "caller")
-        self.assertEqual(await self.outcome(b, caller), [])
-        await a.forget((await b.status())["identity"])
-        self.assertEqual(await self.outcome(b, caller), "permission_denied")
+        self.assertTrue(await self.may_book(b, caller))
+        await a.forget(party)
+        await a.remote(caller).expect_entries(party)
+        self.assertFalse(await self.may_book(b, caller))
+
+    async def test_a_plain_engine_opens_nothing_by_calling_and_one_handler_by_a_grant(self):
+        class Payroll:
+            def book(self, caller, entry):
+                pass
+
+            def entries(self, caller):
+                return ["salaries"]
+
+        a, b = await self.start("a"), await self.start("b", **PUBLIC)
+        await b.add(await self.ticket(a))
+        payroll, service = await a.engine("ledger/1.0")(Payroll()), await self.ledger(b)
+        await payroll.remote(service, "ledger/1.0").book(payroll.identity)
+        self.assertFalse(await self.may_book(b, payroll.identity))
+        payroll.grant((await b.status())["identity"], ["book"])
+        await payroll.remote(service, "ledger/1.0").book(payroll.identity)
+        self.assertTrue(await self.may_book(b, payroll.identity))
+        self.assertEqual(await self.outcome(b, payroll.identity), "permission_denied")
+
+    async def test_an_engine_that_moves_admits_whom_it_admitted_before(self):
+        a, b, customer, partner, neighbour = [await self.start(name) for name in ("a", "b", "customer", "partner", "neighbour")]
+        await self.meet(a, customer)
+        await self.meet(b, neighbour)
+        for node in customer, partner:
+            await node.add(await self.ticket(b))
+        engine = await a.durable_engine("ledger/1.0", name="ledger")(Ledger)
+        await a.remote(engine.identity).expect_entries((await partner.status())["identity"])
+        await engine.stop()
+        await self.shell("engine", "move", "ledger", "--to", self.folder / "b/data/control.sock")
+        ledger = await self.ledger(b)
+        self.assertEqual([await self.outcome(node, ledger) for node in (customer, partner, neighbour)],
+                         [[], "permission_denied", "permission_denied"])
+        self.assertTrue(await self.may_book(partner, ledger))
+
+    async def test_an_engine_that_an_earlier_release_has_stored_keeps_the_members_of_its_domains(self):
+        a, b, supplier = await self.start("a", **self.fixed("a")), await self.start("b"), await self.start("supplier")
+        await b.join((await a.create_domain("lab")).ticket)
+        ledger = await self.ledger(a)
+        await a.stop()
+        record = self.folder / f"a/data/engines/{ledger}.json"
+        record.write_text(json.dumps({key: value for key, value in json.loads(record.read_text()).items() if key != "has_one_rule"}))
+        await self.ledger(await a)
+        await self.settles(lambda: self.outcome(b, ledger), [])
+        self.assertRegex(await self.shell("engine", "list"), r"added peers, members of lab \S+ \(default\)")
+        await a.join((await supplier.create_domain("suppliers")).ticket)
+        self.assertEqual(await self.outcome(supplier, ledger), "permission_denied")
+
+    async def test_events_reach_only_the_handlers_that_the_subscription_names(self):
+        class Subscriber(Ledger):
+            def __init__(self, context):
+                super().__init__(context)
+                context.subscribe("news", 10, handlers=["book"])
+
+            def pay(self, caller, payee, entry):
+                self.book(caller, "paid")
+
+        a, b = await self.start("a"), await self.start("b")
+        lab = await a.create_domain("lab")
+        await (await lab.topic("news")).keep()
+        news = await (await b.join(lab.ticket)).topic("news")
+        ledger = (await a.durable_engine("ledger/1.0", name="ledger")(Subscriber)).identity
+        await news.publish("pay", ledger, "forged")
+        await news.publish("book", "published")
+        await self.settles(lambda: self.outcome(a, ledger), ["published"])
+        self.assertFalse(await self.may_book(b, ledger))
 
     async def test_expelling_a_member_that_was_also_added_shuts_it_out(self):
         a, b = await self.start("a"), await self.start("b")

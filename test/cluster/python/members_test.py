@@ -38,7 +38,7 @@ def reader_of(topic, **options):
     class Reader:
         def __init__(self, context):
             self.store = context.store
-            context.subscribe(topic, 1_000_000, **options)
+            context.subscribe(topic, 1_000_000, handlers=["line"], **options)
 
         def line(self, publisher, text):
             self.store["seen"] = self.seen(publisher) + [text.strip()]

@@ -89,7 +89,7 @@ class Tanks:
         self.context = context
 
     def listen(self, caller, topic: str):
-        self.context.subscribe(topic)
+        self.context.subscribe(topic, handlers=["pour", "drain"])
 
     def pour(self, caller, tank: hanse.Object[list[int]], amount: int):
         if Tanks.is_broken and amount == 1:

@@ -26,7 +26,7 @@ class Porter:
     def __init__(self, context=None):
         self.last = ""
         if context:
-            context.subscribe("door", 1)
+            context.subscribe("door", 1, handlers=["who"])
 
     def who(self, caller, domain):
         self.last = described(caller, domain)

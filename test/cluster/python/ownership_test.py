@@ -181,7 +181,7 @@ class Rules(Ownership):
             self.assertEqual(await self.a.remote(engine).payout(), "paid")
 
     async def test_no_spelling_passes_the_rule_of_a_handler(self):
-        rules = {"handler_callers": {"pay": NOBODY}}
+        rules = {"callers": {"members_of": "lab"}, "handler_callers": {"pay": NOBODY}}
         plain = await self.a.engine("payroll/1.0", name="plain", **rules)(Dispatcher)
         durable = await self.a.durable_engine("payroll/1.0", name="durable", **rules)(lambda _: Dispatcher())
         for engine in (plain, durable):
@@ -194,7 +194,7 @@ class Rules(Ownership):
     def listener(self, name, heard):
         class Listener:
             def __init__(self, context):
-                context.subscribe("news", history=10)
+                context.subscribe("news", history=10, handlers=["pay", "note"])
 
             def pay(self, caller, who):
                 heard.append(who)

@@ -68,7 +68,7 @@ class Accounts:
         return caller, self.context.identity
 
     def listen(self, caller, topic: str):
-        self.context.subscribe(topic)
+        self.context.subscribe(topic, handlers=["listen"])
 
 
 class SpreadTest(NodeTest):

@@ -14,9 +14,11 @@ async def take(events, count):
 
 
 class FirstShop:
+    events = ["moved"]
+
     def __init__(self, context):
         self._store = context.store
-        context.subscribe("news")
+        context.subscribe("news", handlers=self.events)
 
     def moved(self, caller, lot: int) -> None:
         self._store[str(lot)] = True
@@ -26,6 +28,8 @@ class FirstShop:
 
 
 class SecondShop(FirstShop):
+    events = ["moved", "recalled"]
+
     def moved(self, caller, lot) -> None:
         self._store[str(lot)] = True
 

@@ -65,12 +65,15 @@ class Model:
     added: set = dataclasses.field(default_factory=set)
     banned: set = dataclasses.field(default_factory=set)
 
-    def admits(self, who, engine):
-        callers = {None: self.members | self.added, "members": self.members, "treasurer": {"treasurer"}}[engine.callers]
+    def admits(self, who, engine, is_event=False):
+        by_default = self.members if engine.serves or is_event else self.added
+        callers = {None: by_default, "members": self.members, "treasurer": {"treasurer"}}[engine.callers]
         return who in callers - self.banned
 
-    def allows(self, who, engine, handler):
-        return self.admits(who, engine) and (handler != "pay" or not engine.guards_pay or who == "treasurer")
+    def allows(self, who, engine, handler, is_event=False):
+        if handler == "pay" and engine.guards_pay:
+            return who == "treasurer"  # whom each stated rule admits
+        return self.admits(who, engine, is_event)
 
 
 class Story:
@@ -131,7 +134,7 @@ class Story:
         class Ledger:
             def __init__(self, context=None):
                 if engine.subscribes:
-                    context.subscribe(topic)
+                    context.subscribe(topic, handlers=HANDLERS)
 
             def read(self, caller, mark):
                 story.note_run(engine, "read", mark)
@@ -179,7 +182,7 @@ class Story:
     def note_run(self, engine, handler, mark):
         who, way = self.attempts[mark]
         self.runs.add((engine.name, mark))
-        if self.model.allows(who, engine, handler):
+        if self.model.allows(who, engine, handler, way == "an event"):
             return
         promise = ("a ban holds" if who in self.model.banned
                    else "the rules hold for events" if way == "an event"
@@ -219,13 +222,13 @@ class Story:
         await self.topics["treasurer"].publish("read", last)
         for engine in (e for e in self.engines if e.subscribes):
             await wait_for(lambda: (engine.name, last) in self.runs)
-            is_allowed, is_banned = self.model.allows(who, engine, handler), who in self.model.banned
+            is_allowed, is_banned = self.model.allows(who, engine, handler, is_event=True), who in self.model.banned
             if is_allowed and (engine.name, mark) not in self.runs and mark != 0:  # the first may precede a subscription
                 self.breaks("an admitted publisher is heard", f"{engine.name} lacks {handler} of the {who}")
             self.evidence["a member's event reaches a handler"] += is_allowed
-            self.evidence["a member publishes for a handler that is closed to it"] += self.model.admits(who, engine) and not is_allowed
+            self.evidence["a member publishes for a handler that is closed to it"] += self.model.admits(who, engine, is_event=True) and not is_allowed
             self.evidence["a banned member publishes for a handler that is open to members"] += (
-                is_banned and Model().allows(who, engine, handler))
+                is_banned and Model().allows(who, engine, handler, is_event=True))
 
     async def list_engines(self):
         names = {listed["name"] for listed in await self.nodes["outsider"].engines()}

@@ -30,15 +30,21 @@ plan::plan(std::uint64_t from_seed) : seed(from_seed) {
     if (has_defaults && e.has_rules && e.callers == rule::anybody && !one_in(random, 4)) e.callers = rule::none;
 }
 
-/// An engine without a rule is open to the members of a private domain and of a domain that it serves. It also gets the
-/// events of all publishers.
+/// An engine without a rule is open to the members of a domain that it serves, and gets the events of all publishers.
+bool plan::is_open_by_default(const engine_plan& e) const {
+  return (is_member && e.serves_domain) || (may_publish && e.subscribes);
+}
+
+/// The rule of a handler opens that handler of an engine without a rule.
 bool plan::is_closed(const engine_plan& e) const {
   if (e.callers != rule::none) return !admits(e.callers);
-  return !(is_member && (is_private || e.serves_domain)) && !(may_publish && e.subscribes);
+  return !is_open_by_default(e) && (e.ruled_handlers.empty() || !admits(e.of_handlers));
 }
 
 bool plan::is_closed(const engine_plan& e, const std::string& handler) const {
-  return is_closed(e) || handler == "quit" || (e.ruled_handlers.contains(handler) && !admits(e.of_handlers));
+  if (is_closed(e) || handler == "quit") return true;
+  if (e.ruled_handlers.contains(handler)) return !admits(e.of_handlers);
+  return e.callers == rule::none && !is_open_by_default(e);
 }
 
 std::string plan::in_words() const {

@@ -35,6 +35,7 @@ struct plan {
   explicit plan(std::uint64_t from_seed);
 
   bool admits(rule r) const { return r == rule::anybody || (r == rule::members && is_member); } ///< the outsider
+  bool is_open_by_default(const engine_plan& e) const;
   bool is_closed(const engine_plan& e) const;
   bool is_closed(const engine_plan& e, const std::string& handler) const;
   std::string in_words() const;

@@ -77,7 +77,7 @@ class Planned:
         job.state += "."
 
     def listen(self, caller, topic: str) -> None:
-        self._context.subscribe(topic, history=100)
+        self._context.subscribe(topic, history=100, handlers=["work"])
 
     def tries(self, caller, key: str) -> int:
         return self._tries[key]

@@ -70,7 +70,7 @@ def clerk_of(topic):
 
         def __init__(self, context):
             self.context, self.store = context, context.store
-            context.subscribe(topic, ALL, on_gap="_missed")
+            context.subscribe(topic, ALL, handlers=["news"], on_gap="_missed")
 
         def news(self, publisher, number):
             self._take(number)

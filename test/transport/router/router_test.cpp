@@ -39,13 +39,14 @@ struct test_node final : router_observer {
   }
 
   void host() { host(engine); }
-  void host(const key_pair& k, bool is_leased = false) {
+  void host(const key_pair& k, bool is_leased = false, std::optional<caller_set> callers = {}) {
     engine_entry e;
     e.id = k.identity();
     e.key = k;
     e.protocols = {spoken};
     e.gateway = port{this};
     e.is_leased = is_leased;
+    e.access = engine_access::make({std::move(callers)}, key.identity(), {}, {}).value();
     machine.add_engine(std::move(e));
   }
 
@@ -312,10 +313,9 @@ TEST_CASE("a foreign peer is not asked for the calls of a broken link, and its a
 }
 
 TEST_CASE("a hidden engine is shown again on a link that replaces another, which may have lost it") {
-  directory_options options;
-  options.has_default_rule = true;
-  options.also_knows = [](const identity&) { return true; };
-  router_pair p{options};
+  router_pair p;
+  const auto hidden = key_pair::generate(p.b.random);
+  p.b.host(hidden, false, caller_set::only({p.a.key.identity()}));
   const auto accept = [](test_node& at, test_node& from, internal::link_marks marks) {
     at.machine.link_up(*at.machine.accept(), port{&from}, {.node = from.key.identity(), .life = 1, .marks = marks});
   };
@@ -325,7 +325,7 @@ TEST_CASE("a hidden engine is shown again on a link that replaces another, which
   accept(p.b, p.a, {.takes_over = true});
   accept(p.a, p.b, {});
   p.run();
-  const auto* advert = p.a.machine.known().shown_advert(p.b.engine.identity());
+  const auto* advert = p.a.machine.known().shown_advert(hidden.identity());
   REQUIRE(advert);
   CHECK(advert->protocols == std::vector{protocol});
 }

@@ -27,7 +27,7 @@ struct router_parts {
 
   // --- what this node knows ---
   directory known;        ///< adverts, hosts, ways and domains; decides routes
-  known_nodes callers;    ///< who may call an engine without a rule
+  known_nodes callers;    ///< the added peers, and the grants of engines
   identity_lookup lookup; ///< searches for adverts that the directory lacks, and keeps those of others
   fencing copies;         ///< which copy of a node or of a durable engine may run
 
@@ -99,9 +99,7 @@ void await_at_stop(router_parts& r, const envelope& e);
 /// Returns when the link to `destination` last gave a reason to wait: it made progress, or its peer was paused.
 time_ms last_activity_ms(const router_parts& r, const identity& destination);
 
-/// The first gate refers to `engine`, and the second one may outlive it.
 gate gate_of(const router_parts& r, const engine_entry& engine);
-gate lasting_gate_of(const router_parts& r, const engine_entry& engine);
 bool admits_node(const router_parts& r, const gate& rules, purpose what, const identity& node);
 path_state path_to(const router_parts& r, const identity& destination); ///< a node, or the node of an engine
 bool needs_session(const router_parts& r, const way& by);               ///< as datagrams do
