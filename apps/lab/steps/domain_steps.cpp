@@ -117,6 +117,18 @@ expected<domain_overview> status_of(step_work& w, const std::string& node, const
   return answer.domains.at(0);
 }
 
+/// Returns the domain with a new invitation in place of its ticket and key, which an expulsion has ended.
+expected<cluster_domain> with_new_invitation(step_work& w, cluster_domain domain) {
+  for (const auto& introducer : domain.introducers) {
+    const auto invited = w.nodes.ask(introducer, domain_invite_request{domain.identity}, w.scope);
+    if (!invited || !invited->invitation) continue;
+    domain.ticket = *invited->invitation;
+    domain.key_file.clear();
+    return domain;
+  }
+  return errc::not_found;
+}
+
 /// Makes nodes join, and waits until they are members, or refused as expected.
 step_action domain_join(step_reader& r) {
   const auto name = r.domain();
@@ -147,7 +159,9 @@ step_action domain_join(step_reader& r) {
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
     const auto join_as_expected = [&](const std::string& node) -> expected<unit> {
-      const auto joined = join(w, node, domain);
+      auto joined = join(w, node, domain);
+      if (joined.code() == errc::bad_proof && !wrong_key && expect_error.empty())
+        if (const auto renewed = with_new_invitation(w, domain)) joined = join(w, node, *renewed);
       if (!joined && (expect_error.empty() || to_string(joined.code()) != expect_error)) return joined.error();
       if (expect_error.empty()) return ok();
       if (joined) return error{errc::bad_value, node + " joined; expected the error " + expect_error};

@@ -212,6 +212,16 @@ class Refusals(Partners):
         self.assertIn("sent", await self.shell("send", sums, *ADD, at="d"))
         self.assertEqual(await self.outcome(sums, "d"), [7])
 
+    async def test_both_ends_name_a_link_that_a_relay_has_refused(self) -> None:
+        relay = await (await self.start("relay", relay={"forwards": True})).status()
+        settings: dict[str, Any] = {"listen": [], "schemes": ["tls", "circuit"], "relay": {"tickets": [relay["ticket"]]}}
+        hidden = await (await self.start("hidden", **settings)).status()
+        await self.shell("add", hidden["ticket"])
+        await self.shell("ping", hidden["identity"], "--timeout", "3000", fails=True)
+        [here], [there] = await self.findings("refused", "relay"), await self.findings("refused")
+        self.assertRegex(here, f"to relay.*{self.ids['a']}.*{hidden['identity']}.*hanse add")
+        self.assertRegex(there, f"{relay['identity']}.*to relay.*hanse add")
+
     async def test_no_error_prints_an_invitation(self) -> None:
         secret = self.invitation[-40:]
         for words in (["add"], ["forget"], ["ping"], ["domain", "status"], ["domain", "expel", "lab"], ["peers"], ["node", "run"], [],
