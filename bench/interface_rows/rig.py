@@ -174,6 +174,8 @@ class Rig:
         if is_far not in self._pairs:
             first, at_first = await self._start(f"first{is_far:d}", is_far, engines=[{"name": "echo", "type": "echo"}])
             second, at_second = await self._start(f"second{is_far:d}", is_far)
+            await at_first.add((await at_second.status())["ticket"])
+            await at_second.add((await at_first.status())["ticket"])
             domain = await at_first.create_domain("bench")
             self._pairs[is_far] = Member(first, at_first, domain), Member(second, at_second, await at_second.join(domain.ticket))
         for member in self._pairs[is_far]:

@@ -444,7 +444,7 @@ class ObjectsTest(NodeTest):
     async def test_a_postponed_call_passes_the_rules_again(self):
         other = await self.start("b")
         await other.join((await self.node.create_domain("lab")).ticket)
-        engine = await self.node.durable_engine("door/1.0", name="door")(Door)
+        engine = await self.node.durable_engine("door/1.0", name="door", callers={"members_of": "lab"})(Door)
         own = self.node.remote(engine.identity, "door/1.0", reliable=True, timeout=60)
         await own.set_open("front", False)
         entering = asyncio.ensure_future(other.remote(engine.identity, "door/1.0", reliable=True, timeout=60).enter("front"))

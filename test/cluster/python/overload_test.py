@@ -144,7 +144,7 @@ class Overload(NodeTest):
     async def test_one_node_cannot_take_all_open_calls_of_an_engine(self):
         a, b, held = await self.start(), await self.start("b"), Held()
         await b.join((await a.create_domain("lab")).ticket)
-        engine = await a.engine("held/1.0")(held)
+        engine = await a.engine("held/1.0", callers={"members_of": "lab"})(held)
         remotes = [(await self.connect()).remote(engine.identity, "held/1.0", timeout=100) for _ in range(2)]
         calls = [asyncio.create_task(remote.work()) for remote in remotes for _ in range(2049)]
         await wait_for(lambda: sum(call.done() for call in calls) == 2)
@@ -251,8 +251,9 @@ class Overload(NodeTest):
             with self.subTest(event=event):
                 b, slow = await self.start(f"b{number}"), Slow()
                 self.addCleanup(slow.go_on.set)
-                engine = await b.durable_engine("slow/1.0", name="slow")(lambda _, slow=slow: slow)
                 await b.join((await a.create_domain(f"lab{number}")).ticket)
+                members = {"members_of": f"lab{number}"}
+                engine = await b.durable_engine("slow/1.0", name="slow", callers=members)(lambda _, slow=slow: slow)
                 call = asyncio.create_task(a.remote(engine.identity, "slow/1.0", reliable=True, timeout=3).work(1))
                 await wait_for(lambda slow=slow: slow.handled)
                 if event == "end":
