@@ -5,8 +5,11 @@
 
 namespace hanse::app {
 
-/// Gives each engine that such a release has stored a default rule that names those domains, so that the engine loses
-/// no caller. A domain that the node joins later opens nothing. Call it when the node starts, before its engines do.
+/// Gives an engine that such a release has stored or exported a default rule that names those domains, so that the
+/// engine loses no caller. A domain that the node joins later opens nothing. An engine with a rule stays as it is.
+expected<unit> keep_old_default_rule(node& n, engine_record& e);
+
+/// Does that for the records of the node. Call it when the node starts, before its engines do.
 expected<unit> keep_old_default_rules(engine_host& h);
 
 } // namespace hanse::app

@@ -11,6 +11,7 @@
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/config/access_config.hpp"
+#include "hanse/node/migrations/old_default_rule.hpp"
 #include "hanse/node/migrations/old_moves.hpp"
 #include "hanse/node/moves/staged_restore.hpp"
 #include "hanse/node/objects/remembered_exports.hpp"
@@ -382,6 +383,7 @@ expected<engine_record> record_for_arrival(engine_host& h, const exported_engine
     // A program finds its engine's key by the name.
     e.key_file = e.type.empty() ? h.keys().of_program(e.name) : h.keys().of_moved(x.engine.id);
   }
+  HANSE_CHECK(keep_old_default_rule(h.node(), e)); // since 0.11, each export has a rule
   e.id = x.engine.id;
   e.place = engine_place::arriving;
   e.starts = !e.is_configured && !e.type.empty();
