@@ -7,8 +7,8 @@
 #include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/actors/blocks/internal/folder_put.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 #include <deque>
 #include <future>

@@ -7,7 +7,7 @@
 #include "hanse/actors/domains/internal/expelled_nodes.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/actors/domains/internal/value_batch.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/domains/membership/internal/bounded_lattice.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 

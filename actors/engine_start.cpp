@@ -4,9 +4,9 @@
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/durable/internal/engine_keys.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 #include <format>
 
@@ -30,13 +30,14 @@ expected<caf::strong_actor_ptr> construct_engine(const node_core& core, const en
 expected<caf::strong_actor_ptr> spawn_in_turn(const std::shared_ptr<node_core>& core, const engine_options& options,
                                               const std::shared_ptr<durable_engine>& engine,
                                               std::span<const handler_types> handlers, const durable_factory& make) {
-  if (!engine->begin()) return error{errc::cancelled, "the engine has stopped"};
-  engine->defer([weak = std::weak_ptr{core}, id = options.key->identity()] { resume_ended_children(weak, id); });
+  if (!engine->machine()->begin()) return error{errc::cancelled, "the engine has stopped"};
+  engine->machine()->defer(
+      [weak = std::weak_ptr{core}, id = options.key->identity()] { resume_ended_children(weak, id); });
   auto actor = construct_engine(*core, options, [&] {
     const turn_scope scope{engine.get()};
     return make(core->system, durable_parts{{core, options}, engine, handlers});
   });
-  if (!actor) engine->abort(actor.error(), false);
+  if (!actor) engine->machine()->abort(actor.error(), false);
   return actor;
 }
 
@@ -79,7 +80,7 @@ expected<hosted<caf::strong_actor_ptr>> host_durable(const std::shared_ptr<node_
   const auto hosted_as = [&](const identity& id) {
     return hosted<caf::strong_actor_ptr>{remote_handle(*core, interface, core->services->self, id, {}), id};
   };
-  if (auto* parent = durable_engine::current()) {
+  if (auto* parent = current_turn()) {
     HANSE_TRY(const auto runs, is_running_child(*parent, *core, options.key->identity()));
     if (runs) return hosted_as(options.key->identity());
   }
@@ -97,7 +98,7 @@ expected<hosted<caf::strong_actor_ptr>> host_durable(const std::shared_ptr<node_
   const auto id = first ? host_engine(core, *first, interface, std::move(options), how, std::move(again), engine)
                         : expected<identity>{first.error()};
   if (id) return hosted_as(*id);
-  engine->close();
+  engine->machine()->close();
   return id.error();
 }
 

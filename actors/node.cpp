@@ -13,6 +13,7 @@
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 #include "hanse/actors/domains/internal/expelled_nodes.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/bodies/capability_type.hpp"
 #include "hanse/actors/engine/bodies/handler_lookup.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
@@ -29,7 +30,6 @@
 #include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/actors/store/store_shell.hpp"
 #include "hanse/actors/transport/transport_shell.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/protocols/routing/peer_book.hpp"
@@ -171,6 +171,10 @@ void node_core::forget_local(const identity& engine, const caf::strong_actor_ptr
   if (i == locals_.end() || i->second.get() != handle.get()) return;
   locals_.erase(i);
   passing_.erase(engine);
+}
+
+bool node_core::is_durable(const identity& engine) const {
+  return durable->find(engine) != nullptr;
 }
 
 key_pair node_core::make_passing_key(random_source& random) const {
@@ -606,6 +610,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
                  std::move(options.serves)};
   e.is_leased = how == hosting::leased;
   e.reads_call_headers = true;
+  e.figures = figures_behind(e.gateway.as<caf::strong_actor_ptr>());
   e.access = access;
   e.supervisors = std::move(options.supervisors);
   if (durable) durable->describe(e);
@@ -620,7 +625,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
       alive->set_local(id, next);
       compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(), caf::make_message(next),
                       nullptr);
-      if (durable) durable->start();
+      if (durable) durable->machine()->start();
       return next;
     };
   if (how == hosting::waits)
@@ -629,10 +634,10 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));
   core.set_local(id, engine);
   core.catalog->add_name(core, options.name, id);
-  if (auto* turn = durable_engine::current(); turn && how == hosting::returns_at_once)
+  if (auto* turn = internal::current_turn(); turn && how == hosting::returns_at_once)
     adopt_child(*turn, shared, id, options.name, engine, durable);
   else if (durable)
-    durable->start();
+    durable->machine()->start();
   return id;
 }
 
@@ -643,7 +648,7 @@ expected<engine_entry> node::release(const identity& engine, bool moves) {
   auto entry = ask<engine_entry>(*core_, core_->router, remove_engine_atom_v, engine, reason);
   if (entry) core_->forget_local(engine, entry->engine.as<caf::strong_actor_ptr>());
   if (!durable) return entry;
-  durable->close();
+  durable->machine()->close();
   HANSE_CHECK(internal::drain(*core_, *durable));
   return entry;
 }

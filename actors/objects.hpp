@@ -45,6 +45,10 @@ public:
   /// outcome is `cancelled` if no handler has taken it, and `in_doubt` if one has, or if the asked engine is silent.
   conversation within(std::chrono::milliseconds timeout) &&;
 
+  /// Declares that these calls do no harm if they are handled several times. After an exception, a doubt or an error
+  /// that may pass, each is then sent again with growing pauses, until it has another outcome or the wait is over.
+  conversation safe_to_repeat() &&;
+
   /// Names the handler that runs exactly once when the wait is over. After the object and this message, it takes an
   /// `expected` for each question, or a vector of them. Throws `schema_mismatch` if there is no such handler.
   template <class Atom, class... Ts>

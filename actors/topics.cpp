@@ -6,7 +6,7 @@
 #include "hanse/actors/migrations/topic_rows.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 
 #include <algorithm>
 

@@ -47,4 +47,14 @@ fault_body from_caf(const caf::error& e);
 /// Returns the hanse error in `e`, or `engine_error` with CAF's text.
 error to_hanse(const caf::error& e);
 
+namespace internal {
+/// The reason with which the actor of a closed engine ends. The router has removed the engine already.
+inline caf::error closed_reason() {
+  return to_caf(error{errc::engine_down, "the durable engine has left its node"});
+}
+inline bool is_closed_reason(const caf::error& why) {
+  return why == errc::engine_down && to_hanse(why).detail == to_hanse(closed_reason()).detail;
+}
+} // namespace internal
+
 } // namespace hanse

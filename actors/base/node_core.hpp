@@ -33,6 +33,7 @@ class durable_engines;
 class engine_catalog;
 class handle_table;
 class proxy_context;
+class router_extension;
 class session_table;
 } // namespace internal
 
@@ -82,10 +83,11 @@ struct node_core : std::enable_shared_from_this<node_core> {
   store_actor store;
   store_actor clock_store; ///< null without a mirror; see store/internal/local_clock.hpp
   router_actor router;
-  std::shared_ptr<post_queue> posts;                 ///< from engines to the router
-  std::shared_ptr<internal::handle_table> handles;   ///< of remote actors, and of local ones that other nodes know
-  std::shared_ptr<internal::proxy_context> proxies;  ///< owns `handles` and `sessions`
-  std::shared_ptr<internal::session_table> sessions; ///< null without hanse::remoting
+  std::shared_ptr<post_queue> posts;                     ///< from engines to the router
+  std::shared_ptr<internal::handle_table> handles;       ///< of remote actors, and of local ones that other nodes know
+  std::shared_ptr<internal::proxy_context> proxies;      ///< owns `handles` and `sessions`
+  std::shared_ptr<internal::session_table> sessions;     ///< null without hanse::remoting
+  std::shared_ptr<internal::router_extension> extension; ///< null if the router has none
   std::shared_ptr<internal::engine_catalog> catalog;
   std::shared_ptr<internal::durable_engines> durable;
   transport_actor transport;
@@ -108,6 +110,8 @@ struct node_core : std::enable_shared_from_this<node_core> {
   void set_local(const identity& engine, const caf::strong_actor_ptr& handle);
   void forget_local(const identity& engine, const caf::strong_actor_ptr& handle) const; ///< only if it is this handle
   std::vector<caf::strong_actor_ptr> locals() const;
+
+  bool is_durable(const identity& engine) const; ///< whether it is a durable engine of this node
 
   /// Derives a key from the node's own. The same purpose and name give the same key in every run.
   key_pair derive_key(std::string_view purpose, std::string_view name) const;

@@ -7,7 +7,6 @@
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/engine/outcomes.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 #include <caf/actor_system_config.hpp>
 

@@ -1,9 +1,9 @@
 // Runs the tasks of an engine. See task.hpp, and task_set in class_state.hpp.
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/internal/turn_scope.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/caf_private/internal/awaited_responses.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 
 #include <format>
@@ -175,7 +175,7 @@ std::move_only_function<void(caf::message)> task_set::answer_later() {
 void task_set::start(task<caf::message> work) {
   if (&running_engine("start") != actor_) throw std::logic_error{"an engine can start only tasks of its own"};
   engine_scope::run_when_started([this, work = std::move(work)]() mutable {
-    if (auto* turn = durable_engine::current()) turn->notes.has_started_task = true;
+    note_task_of_turn();
     const auto run = std::make_shared<task_run>(*this, std::move(work));
     if (const auto result = run->begin()) run->log_failure(*result);
   });

@@ -1,7 +1,7 @@
 // See internal/children.hpp.
 #include "hanse/actors/durable/internal/children.hpp"
 
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 #include <caf/system_messages.hpp>
@@ -28,7 +28,7 @@ public:
       core->forget_local(id_, actor_);
     }
     if (durable_)
-      durable_->close();
+      durable_->machine()->close();
     else
       compat::deliver(actor_, nullptr, caf::make_message_id(),
                       caf::make_message(caf::exit_msg{actor_->address(), closed_reason()}), nullptr);
@@ -36,7 +36,7 @@ public:
 
   void keep() {
     actor_ = nullptr;
-    if (durable_) durable_->start();
+    if (durable_) durable_->machine()->start();
   }
 
 private:
@@ -82,11 +82,7 @@ expected<std::optional<key_pair>> find_child(const turn_machine& machine, durabl
 } // namespace
 
 expected<key_pair> key_of_child_called(durable_engine& turn, const node_core& core, const std::string& name) {
-  std::optional<key_pair> key;
-  HANSE_CHECK(with_machine(turn, [&](const turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(key, find_child(machine, turn.notes, name));
-    return ok();
-  }));
+  HANSE_TRY(auto key, find_child(*turn.machine(), turn.notes, name));
   if (!key) {
     key = key_pair::generate(core.services->random());
     turn.notes.children.emplace(name, key->identity()); // `adopt_child` stores the key
@@ -97,20 +93,18 @@ expected<key_pair> key_of_child_called(durable_engine& turn, const node_core& co
 void adopt_child(durable_engine& turn, const std::shared_ptr<node_core>& core, const identity& id,
                  std::string_view name, const caf::strong_actor_ptr& actor,
                  const std::shared_ptr<durable_engine>& durable) {
-  if (const auto noted = durable ? turn.add_child(id, name) : ok(); !noted) turn.spoil(noted.error());
-  turn.defer([child = std::make_shared<uncommitted_child>(core, id, actor, durable)] { child->keep(); });
+  const auto child = std::make_shared<uncommitted_child>(core, id, actor, durable); // it must not end under the lock
+  const auto machine = turn.machine();
+  if (const auto noted = durable ? machine->put_child(id, {std::string{name}, durable->key}) : ok(); !noted)
+    machine->spoil(noted.error());
+  machine->defer([child] { child->keep(); });
 }
 
 expected<bool> is_running_child(durable_engine& turn, const node_core& core, const identity& child) {
-  bool was_spawned = false;
-  const auto done = with_machine(turn, [&](const turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(const auto row, machine.child(child));
-    if (row && row->is_erased)
-      return error{errc::already_exists, "the child " + to_short_string(child) + " is being erased; take a new key"};
-    was_spawned = row && machine.is_starting();
-    return ok();
-  });
-  if (!done && done.code() != errc::unsupported_protocol) return done.error();
+  HANSE_TRY(const auto row, turn.machine()->child(child));
+  if (row && row->is_erased)
+    return error{errc::already_exists, "the child " + to_short_string(child) + " is being erased; take a new key"};
+  const bool was_spawned = row && turn.machine()->is_starting();
   const auto engine = was_spawned ? core.durable->find(child) : nullptr;
   return engine && !engine->state().is_closed && !engine->state().is_ending;
 }

@@ -1,9 +1,10 @@
 // See ../durable.hpp.
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
+#include "hanse/actors/durable/internal/durable_engine.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine/bodies/body_loader.hpp"
 #include "hanse/actors/engine/vote_shares.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 namespace hanse {
 namespace {
@@ -56,12 +57,14 @@ void engine_store::note_writing_type(std::string_view key, const std::type_info&
 }
 
 bytes engine_store::read(std::string_view key) const {
-  return as_body(value_or_throw(engine_->get(key)));
+  return as_body(value_or_throw(engine_->machine()->get(key)));
 }
 
 engine_store::page engine_store::read_page(std::string_view prefix, std::string_view from) const {
   page values;
-  for (auto& [key, value] : value_or_throw(engine_->scan(prefix, from, values_per_page)))
+  const auto machine = engine_->machine();
+  const auto* rows = value_or_throw(machine->rows());
+  for (auto& [key, value] : value_or_throw(internal::scan_values(*rows, prefix, from, values_per_page)))
     values.emplace_back(std::move(key), as_body(std::move(value)));
   return values;
 }
@@ -70,12 +73,14 @@ void engine_store::write(std::string_view key, const expected<bytes>& body) cons
   if (!body) throw store_error{{body.code(), "the value of \"" + std::string{key} + "\": " + body.error().detail}};
   expected<bytes> value = to_bytes(byte_view{*body}.subspan(1));
   const auto& partly_read = engine_->notes.partly_read;
-  if (const auto known = partly_read.find(key); known != partly_read.end())
-    value = internal::with_unknown_fields(*std::move(value), value_or_throw(engine_->get(key)), known->second.second);
+  if (const auto known = partly_read.find(key); known != partly_read.end()) {
+    const auto stored = value_or_throw(engine_->machine()->get(key));
+    value = internal::with_unknown_fields(*std::move(value), stored, known->second.second);
+  }
   if (!value)
     throw store_error{{value.code(), "the stored value of \"" + std::string{key} + "\": " + value.error().detail +
                                          "; run the version that has written it, or erase the key first"}};
-  value_or_throw(engine_->put(key, *std::move(value)));
+  value_or_throw(engine_->machine()->put(key, *std::move(value)));
 }
 
 /// Writes a value. If it is too large, the collectors in it keep only their members' shares.
@@ -91,7 +96,7 @@ void engine_store::write_fitted(std::string_view key, const std::function<expect
 }
 
 void engine_store::erase(std::string_view key) const {
-  value_or_throw(engine_->put(key, {}));
+  value_or_throw(engine_->machine()->put(key, {}));
   note_writing_type(key, typeid(void));
 }
 
@@ -111,23 +116,26 @@ bytes durable_context::own_body(const std::string& what, const caf::message& mes
 void durable_context::start_timer(std::string_view name, std::chrono::milliseconds delay,
                                   const caf::message& message) const {
   const auto body = own_body("the timer \"" + std::string{name} + '"', message);
-  value_or_throw(engine_->set_timer(name, delay.count() > 0 ? static_cast<time_ms>(delay.count()) : 0, body));
+  value_or_throw(
+      engine_->machine()->set_timer(name, delay.count() > 0 ? static_cast<time_ms>(delay.count()) : 0, body));
 }
 
 void durable_context::set_notice(const caf::message& message) const {
-  value_or_throw(engine_->on_given_up(own_body("the message for on_given_up", message)));
+  const auto body = own_body("the message for on_given_up", message);
+  value_or_throw(engine_->machine()->on_dead_letter(body));
 }
 
 std::vector<given_up_message> durable_context::given_up(std::uint64_t after) const {
-  return value_or_throw(engine_->given_up(after, values_per_page));
+  const auto machine = engine_->machine();
+  return value_or_throw(internal::scan_dead_letters(*value_or_throw(machine->rows()), after, values_per_page));
 }
 
 void durable_context::send_again(std::uint64_t number) const {
-  value_or_throw(engine_->take_given_up(number, true));
+  value_or_throw(engine_->machine()->take_dead_letter(number, true));
 }
 
 void durable_context::drop_given_up(std::uint64_t number) const {
-  value_or_throw(engine_->take_given_up(number, false));
+  value_or_throw(engine_->machine()->take_dead_letter(number, false));
 }
 
 void durable_context::erase_child(const identity& child) const {
@@ -135,7 +143,7 @@ void durable_context::erase_child(const identity& child) const {
 }
 
 void durable_context::cancel_timer(std::string_view name) const {
-  value_or_throw(engine_->cancel_timer(name));
+  value_or_throw(engine_->machine()->cancel_timer(name));
 }
 
 } // namespace hanse

@@ -1,7 +1,8 @@
 // See internal/durable_topics.hpp.
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/base/internal/sinks.hpp"
+#include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -33,13 +34,6 @@ expected<queued_gap> read_queued_gap(const envelope& message) {
   return queued;
 }
 
-expected<unit> with_inputs(durable_engine& engine, const std::function<expected<unit>(turn_inputs&)>& work) {
-  return with_machine(engine, [&work](turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* inputs, machine.inputs());
-    return work(*inputs);
-  });
-}
-
 /// An engine that has ended needs neither of these.
 void store_start(durable_engine& engine, const topic_cursor& start) {
   const auto store = [start](turn_machine& machine) -> expected<unit> {
@@ -47,25 +41,24 @@ void store_start(durable_engine& engine, const topic_cursor& start) {
     const auto place = inputs->place_in(start.topic);
     return place && !place->has_start ? inputs->set_place({start, place->began_ms}) : ok();
   };
-  static_cast<void>(with_machine(engine, [&store](turn_machine& machine) { return machine.run_between_turns(store); }));
+  static_cast<void>(engine.machine()->run_between_turns(store));
 }
 
 /// Leaves out the part of the gap that an earlier subscription has brought.
 void queue_gap(durable_engine& engine, const topic_delivery& item, time_ms now) {
-  static_cast<void>(with_machine(engine, [&](turn_machine& machine) -> expected<unit> {
-    queued_gap queued{*item.notice->gap, item.notice->is_missed, item.is_kept};
-    auto& lost = queued.gap.lost;
-    if (item.is_kept) {
-      HANSE_TRY(const auto place, machine.place_in(queued.gap.topic));
-      lost.first = std::max(lost.first, place.cursor.mark_of(lost.chain) + 1);
-    }
-    if (lost.first > lost.last) return ok();
-    bytes body;
-    queued_gap_fields(std::as_const(queued), [&body](const auto&... fields) { body = encode_array(fields...); });
-    machine.push({queued.gap.topic, lost.chain.publisher, shared_bytes{std::move(body)}, item.is_kept, lost.chain.epoch,
-                  lost.last, now, true, &gap_protocol()});
-    return ok();
-  }));
+  const auto machine = engine.machine();
+  queued_gap queued{*item.notice->gap, item.notice->is_missed, item.is_kept};
+  auto& lost = queued.gap.lost;
+  if (item.is_kept) {
+    const auto place = machine->place_in(queued.gap.topic);
+    if (!place) return;
+    lost.first = std::max(lost.first, place->cursor.mark_of(lost.chain) + 1);
+  }
+  if (lost.first > lost.last) return;
+  bytes body;
+  queued_gap_fields(std::as_const(queued), [&body](const auto&... fields) { body = encode_array(fields...); });
+  machine->push({queued.gap.topic, lost.chain.publisher, shared_bytes{std::move(body)}, item.is_kept, lost.chain.epoch,
+                 lost.last, now, true, &gap_protocol()});
 }
 
 /// Queues events for an engine, and collects those that find no room. Their gaps wait here until the engine has worked
@@ -80,16 +73,14 @@ public:
     const auto engine = engine_.lock();
     if (events.empty() || !engine) return 0;
     std::uint64_t count = 0;
-    static_cast<void>(with_machine(*engine, [&](turn_machine& machine) {
-      for (const auto& e : events) {
-        const turn_event event{e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms, e.is_kept};
-        if (machine.push(event) == 0) continue;
-        ++count;
-        if (e.is_causal && note_dropped(e))
-          machine.after_queued([self = shared_from_this()] { self->queue_gaps(); }, e.topic);
-      }
-      return ok();
-    }));
+    const auto machine = engine->machine();
+    for (const auto& e : events) {
+      const turn_event event{e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms, e.is_kept};
+      if (machine->push(event) == 0) continue;
+      ++count;
+      if (e.is_causal && note_dropped(e))
+        machine->after_queued([self = shared_from_this()] { self->queue_gaps(); }, e.topic);
+    }
     return count;
   }
 
@@ -144,46 +135,40 @@ std::function<void()> handler_of_gap(durable_engine& turn, const envelope& messa
   if (const auto known = handlers.find(message.destination); queued && known != handlers.end())
     return [on_gap = known->second, notice = topic_notice{{}, queued->gap, queued->is_missed}] { on_gap(notice); };
   if (!queued || !queued->is_kept) return [] {};
-  static_cast<void>(with_machine(turn, [](turn_machine& machine) {
-    machine.put_off_event();
-    return ok();
-  }));
+  turn.machine()->put_off_event();
   return {};
 }
 
-expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request) {
-  const auto now = core.services->now_ms();
+expected<bool> subscribe_engine(durable_engine& turn, subscribe_request& request) {
+  const auto now = turn.services->now_ms();
   const topic_cursor first{request.topic, request.history > 0 ? 0 : now};
   if (request.cursor && request.cursor->topic != request.topic)
     return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(request.cursor->topic)};
-  HANSE_TRY(const auto is_resumed, turn.subscribe(request.topic, first.since_ms));
+  const auto machine = turn.machine();
+  HANSE_TRY(const auto is_resumed, machine->subscribe(request.topic, first.since_ms));
   request.takes_notices = request.checks_bans = true;
-  HANSE_CHECK(with_machine(turn, [&request](turn_machine& machine) {
-    request.engine = machine.id();
-    return ok();
-  }));
-  HANSE_CHECK(
-      with_inputs(turn, [&request, &first, now, is_resumed = is_resumed](turn_inputs& inputs) -> expected<unit> {
-        if (!is_resumed)
-          return inputs.set_place(request.cursor ? topic_position{*request.cursor} : topic_position{first, now, false});
-        HANSE_TRY(auto place, inputs.place_in(request.topic));
-        request.began_ms = place.began_ms;
-        request.cursor.reset();
-        if (place.has_start || !place.cursor.marks.empty()) request.cursor = std::move(place.cursor);
-        return ok();
-      }));
-  return is_resumed;
+  request.engine = machine->id();
+  HANSE_TRY(auto* inputs, machine->inputs());
+  if (!is_resumed) {
+    HANSE_CHECK(
+        inputs->set_place(request.cursor ? topic_position{*request.cursor} : topic_position{first, now, false}));
+    return false;
+  }
+  HANSE_TRY(auto place, inputs->place_in(request.topic));
+  request.began_ms = place.began_ms;
+  request.cursor.reset();
+  if (place.has_start || !place.cursor.marks.empty()) request.cursor = std::move(place.cursor);
+  return true;
 }
 
-caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
-                                      const std::string& name) {
-  const auto warn = [name, services = core.services](std::uint64_t count) {
+caf::strong_actor_ptr make_event_sink(const std::shared_ptr<durable_engine>& engine, const std::string& name) {
+  const auto warn = [name, services = engine->services](std::uint64_t count) {
     services->log(log_level::warning, "events_missed", {{"engine", name}, {"count", std::to_string(count)}});
   };
-  const auto push = [warn, feeder = std::make_shared<event_feeder>(engine, core.services)](const auto& events) {
+  const auto push = [warn, feeder = std::make_shared<event_feeder>(engine, engine->services)](const auto& events) {
     if (const auto dropped = feeder->push(events); dropped != 0) warn(dropped);
   };
-  const auto take = [=, services = core.services](caf::message& content) {
+  const auto take = [=, services = engine->services](caf::message& content) {
     if (!content.match_elements<std::vector<topic_delivery>>()) return;
     std::vector<topic_delivery> events;
     for (const auto& item : content.get_as<std::vector<topic_delivery>>(0)) {
@@ -199,28 +184,33 @@ caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_p
     }
     push(events);
   };
-  return make_sink(core.system, take, engine);
+  const auto after_events = [engine](const caf::message& content, std::function<void()> respond) {
+    using batch = std::vector<topic_delivery>;
+    const bool has_items = content.match_elements<batch>() && !content.get_as<batch>(0).empty();
+    engine->machine()->after_queued(std::move(respond),
+                                    has_items ? content.get_as<batch>(0).front().topic : identity{});
+  };
+  return make_sink(engine->system, take, after_events);
 }
 
-std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& core,
-                                        const caf::strong_actor_ptr& subscriber, subscribe_request& request,
-                                        std::function<void(const topic_notice&)> on_gap) {
+std::function<void()> subscribe_in_turn(durable_engine& turn, const caf::strong_actor_ptr& subscriber,
+                                        subscribe_request& request, std::function<void(const topic_notice&)> on_gap) {
   if (turn.actor != subscriber->get()) return {};
-  const auto engine = turn.share();
-  if (const auto done = subscribe_engine(turn, core, request); !done) turn.spoil(done.error());
+  const auto engine = turn.shared_from_this();
+  if (const auto done = subscribe_engine(turn, request); !done) turn.machine()->spoil(done.error());
   turn.notes.gap_handlers[request.topic] = std::move(on_gap);
   // Each try of a waiting event may construct the engine again. Its subscriptions must not read further and further.
-  static_cast<void>(with_inputs(turn, [&request](turn_inputs& inputs) {
-    request.is_busy = inputs.replace_waiting_subscription(request.topic);
-    return ok();
-  }));
-  request.listener = make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id));
+  {
+    const auto machine = turn.machine();
+    if (const auto inputs = machine->inputs()) request.is_busy = (*inputs)->replace_waiting_subscription(request.topic);
+  }
+  request.listener = make_event_sink(engine, to_short_string(caller_of(subscriber, subscriber).id));
   request.on_gap = {}; // `on_gap` hears of all gaps
   return [engine = std::weak_ptr{engine}, topic = request.topic] {
     const auto alive = engine.lock();
-    if (!alive || alive.get() != durable_engine::current()) return;
+    if (!alive || alive.get() != current_turn()) return;
     alive->notes.gap_handlers.erase(topic);
-    if (const auto done = alive->unsubscribe(topic); !done) alive->spoil(done.error());
+    if (const auto done = alive->machine()->unsubscribe(topic); !done) alive->machine()->spoil(done.error());
   };
 }
 

@@ -1,9 +1,9 @@
 // See internal/children.hpp. The steps wait for commits, so each one starts the next. If a step fails or the node
 // stops, the parent's row stays, and the parent's next start begins again.
 #include "hanse/actors/durable/internal/children.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine/proxies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 namespace hanse::internal {
@@ -89,7 +89,7 @@ private:
       }
       HANSE_TRY(engine, host_without_actor(core));
     }
-    finish_engine(*engine, [weak = std::weak_ptr{engine}, then] {
+    engine->machine()->finish([weak = std::weak_ptr{engine}, then] {
       if (const auto ended = weak.lock(); ended && ended->state().has_delivered) then();
     });
     return ok();
@@ -160,13 +160,12 @@ void resume_ended_children(const std::weak_ptr<node_core>& weak, const identity&
 
 expected<unit> erase_child(durable_engine& turn, const std::weak_ptr<node_core>& core, const identity& parent,
                            const identity& child) {
-  return with_machine(turn, [&](turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto row, machine.child(child));
-    if (!row) return error{errc::not_found, to_short_string(child) + " is no durable child of this engine"};
-    row->is_erased = true;
-    machine.defer([ended = ended_child{core, {parent}, child, *row}] { ended.erase([] {}); });
-    return machine.put_child(child, *row);
-  });
+  const auto machine = turn.machine();
+  HANSE_TRY(auto row, machine->child(child));
+  if (!row) return error{errc::not_found, to_short_string(child) + " is no durable child of this engine"};
+  row->is_erased = true;
+  machine->defer([ended = ended_child{core, {parent}, child, *row}] { ended.erase([] {}); });
+  return machine->put_child(child, *row);
 }
 
 } // namespace hanse::internal

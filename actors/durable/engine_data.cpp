@@ -2,11 +2,12 @@
 #include "hanse/actors/engine_data.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/copies.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_keys.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/actors/turns/internal/copies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/routing/idempotency_table.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
@@ -198,7 +199,9 @@ expected<unit> write_engine_data(node& n, const identity& engine, std::vector<ke
 }
 
 expected<unit> erase_engine_data(node& n, const identity& engine) {
-  return erase_rows(n, engine, {});
+  HANSE_CHECK(erase_rows(n, engine, {}));
+  return n.core()->durable->write_and_wait(*n.core(),
+                                           {{std::string{internal::own_key_table}, to_bytes(engine.wire()), {}}});
 }
 
 expected<unit> restore_engine_data(node& n, const identity& engine, std::vector<key_value_write> rows, bool is_first) {

@@ -2,8 +2,8 @@
 #include "hanse/actors/given_up.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
 
@@ -21,7 +21,7 @@ expected<unit> take_dead_letter_and_wait(node& n, const identity& id, std::uint6
   const auto engine = engines.find(id);
   if (!engine || engine->state().is_closed)
     return error{errc::engine_down, "the engine " + to_short_string(id) + " does not run here; start it first"};
-  const auto taken = engine->take_given_up_between_turns(number, sends_again);
+  const auto taken = engine->machine()->take_dead_letter_between_turns(number, sends_again);
   if (taken.code() == errc::not_found) return decide_on_failed_turn(n, id, number, sends_again);
   HANSE_CHECK(taken);
   HANSE_TRY(auto disk, engines.disk());

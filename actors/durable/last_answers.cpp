@@ -3,10 +3,10 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/post_queue.hpp"
+#include "hanse/actors/durable/internal/copies.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine/proxies.hpp"
-#include "hanse/actors/turns/internal/copies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/routing/internal/fenced_copies.hpp"
 #include "hanse/protocols/turn/internal/child_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_objects.hpp"

@@ -2,11 +2,11 @@
 #include "hanse/actors/object_data.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/durable/internal/object_checks.hpp"
 #include "hanse/actors/engine/bodies/body_loader.hpp"
 #include "hanse/actors/engine/bodies/description.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 namespace hanse {
@@ -14,9 +14,9 @@ namespace {
 
 using internal::object_part;
 
-std::vector<internal::new_state_reader> state_readers(node& n, const identity& engine) {
+std::vector<durable_engine::state_reader> state_readers(node& n, const identity& engine) {
   const auto running = n.core()->durable->find(engine);
-  return running ? internal::state_readers_of(*running) : std::vector<internal::new_state_reader>{};
+  return running ? running->state_readers() : std::vector<durable_engine::state_reader>{};
 }
 
 expected<internal::turn_rows> rows_on_disk(node& n, const identity& engine) {
@@ -41,16 +41,15 @@ expected<unit> add_workflow(std::vector<waiting_conversation>& to, const interna
   HANSE_TRY(const auto timer_row, rows.get(internal::row_key(internal::row_kind::timer, name)));
   if (timer_row.empty()) return ok();
   HANSE_TRY(const auto timer, read_object_timer(timer_row));
-  to.push_back({number, row.key, timer.second.handler, number / 1000, timer.first, {}});
+  to.push_back({number, row.key, timer.second.handler, number / 1000, std::max(timer.first, row.timeout_at_ms), {}});
   for (std::size_t i = 0; i < row.asked.size(); ++i)
-    if (row.outcomes[i] == internal::workflow_row::heard::nothing) to.back().waits_for.push_back(row.asked[i]);
+    if (row.is_open(i)) to.back().waits_for.push_back(row.asked[i]);
   if (!running) return ok();
-  return internal::with_machine(*running, [&](const internal::turn_machine& machine) {
-    for (std::uint32_t i = 0; i < row.asked.size(); ++i)
-      if (machine.outbox().has_durable_call(row.asked[i], {number, i}) && machine.outbox().is_failing(row.asked[i]))
-        to.back().unreached.push_back(row.asked[i]);
-    return ok();
-  });
+  const auto machine = running->machine();
+  for (std::uint32_t i = 0; i < row.asked.size(); ++i)
+    if (machine->outbox().has_durable_call(row.asked[i], {number, i}) && machine->outbox().is_failing(row.asked[i]))
+      to.back().unreached.push_back(row.asked[i]);
+  return ok();
 }
 
 /// `next` returns the message after a number.
@@ -149,7 +148,7 @@ expected<unit> internal::check_state_types(node& n, const identity& engine, cons
   for (const auto& [key, state] : states) {
     bytes body{std::byte{0x91}};
     append(body, state);
-    const auto read_with = [&body](new_state_reader read) {
+    const auto read_with = [&body](durable_engine::state_reader read) {
       skipped_fields unknown;
       return read_without_loss(body, [read](caf::deserializer& f, std::size_t&) { return read(f); }, &unknown);
     };

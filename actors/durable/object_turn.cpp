@@ -1,9 +1,9 @@
 // See object_turn.hpp, `conversation` in ../objects.hpp, and `hold_failed_objects` in ../durable.hpp.
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/bodies/body_loader.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/objects.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 namespace hanse {
@@ -25,12 +25,11 @@ internal::turn_mailbox& mailbox_of_turn() {
 
 /// `work` takes the objects and the machine of the engine, by default that of this thread's turn.
 template <class Work>
-void use_objects(const Work& work, durable_engine* engine = durable_engine::current()) {
+void use_objects(const Work& work, durable_engine* engine = internal::current_turn()) {
   if (!engine) refuse_outside_of_turn();
-  const auto done = internal::with_machine(*engine, [&work](turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* objects, machine.objects());
-    return work(*objects, machine);
-  });
+  const auto machine = engine->machine();
+  const auto objects = machine->objects();
+  const auto done = objects ? work(**objects, *machine) : objects.error();
   if (!done) throw store_error{done.error()};
 }
 
@@ -85,6 +84,11 @@ conversation conversation::within(std::chrono::milliseconds timeout) && {
   return std::move(*this);
 }
 
+conversation conversation::safe_to_repeat() && {
+  for (auto& call : plan_.questions) call.is_safe_to_repeat = true;
+  return std::move(*this);
+}
+
 void conversation::add(const identity& to, const engine_interface& interface, const caf::message& message) {
   const auto is_for_it = [&](const handler_types& h) { return h.arguments.compare(message.types()) == 0; };
   const auto& handler = *std::ranges::find_if(interface.handlers, is_for_it);
@@ -127,10 +131,10 @@ caf::error error_for_caller(const error& why) {
 
 void set_object_handlers(std::vector<object_handler> handlers) {
   auto& mailbox = mailbox_of_turn();
-  std::vector<new_state_reader> readers;
+  std::vector<durable_engine::state_reader> readers;
   for (const auto& h : handlers) readers.insert(readers.end(), {h.read_new_state, h.read_earlier_state});
   std::erase(readers, nullptr);
-  if (auto* engine = durable_engine::current()) set_state_readers(*engine, std::move(readers));
+  if (auto* engine = internal::current_turn()) engine->set_state_readers(std::move(readers));
   mailbox.object_handlers = std::move(handlers);
 }
 

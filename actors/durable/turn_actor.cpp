@@ -2,10 +2,11 @@
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/durable.hpp"
+#include "hanse/actors/durable/internal/durable_engine.hpp"
+#include "hanse/actors/durable/internal/durable_gateway.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 namespace hanse::internal {
@@ -16,14 +17,14 @@ constexpr std::size_t turns_per_run_max = 256; ///< then other actors get the wo
 class turn_loop final : public turn_mailbox {
 public:
   explicit turn_loop(actor_driver driver)
-      : driver_(std::move(driver)), actor_(driver_.actor()), engine_(durable_engine::current()->share()) {
+      : driver_(std::move(driver)), actor_(driver_.actor()), engine_(current_turn()->shared_from_this()) {
     engine_->actor = &actor_;
     engine_->notes = {};
   }
 
   bool push(caf::mailbox_element_ptr& what, compat::host_type* host) override {
     traces_.note_arrival(*what);
-    if (durable_engine::current() == engine_.get() && is_taking_from_gateway_) {
+    if (current_turn() == engine_.get() && is_taking_from_gateway_) {
       from_gateway_.push_back(std::move(what));
       return true;
     }
@@ -65,7 +66,7 @@ public:
     while (turns < limit && !is_ending_ && take_turn())
       if (!std::exchange(is_refused_, false) || ++refusals > turns_per_run_max) ++turns;
     if (turns > 0 && !is_ending_) driver_.restart_idle_timeout();
-    engine_->flush();
+    engine_->machine()->flush();
     if (const auto state = engine_->state(); !is_ending_ && (state.is_closed || state.is_ending)) end({});
     // The router removes an engine that has ended, so its last answers must have left by then.
     if (is_ending_ && (engine_->state().is_closed || engine_->await_idle())) return finalize(host);
@@ -80,12 +81,7 @@ public:
     engine_->notes = {};
   }
 
-  void keep_request() override {
-    const auto request = std::exchange(request_, {});
-    if (const auto gateway = engine_->gateway(); gateway && request.is_request())
-      forget_request(gateway.as<caf::strong_actor_ptr>(), request);
-    is_request_kept_ |= request.is_request();
-  }
+  void keep_request() override { close_request(std::nullopt); }
 
 private:
   /// A message that CAF has delivered: a response, an action, or one of a local actor.
@@ -93,6 +89,14 @@ private:
     caf::mailbox_element_ptr element;
     std::uint64_t arrival = 0; ///< 0: it comes first
   };
+
+  /// Closes the turn's request at the gateway, which will get no answer to it.
+  void close_request(std::optional<request_outcome> outcome) {
+    const auto request = std::exchange(request_, {});
+    if (const auto gateway = engine_->gateway(); gateway && request.is_request())
+      engine_gateway::of(gateway)->requests.take(request.request_id().integer_value(), outcome);
+    is_request_kept_ |= request.is_request();
+  }
 
   void put_first(caf::mailbox_element_ptr what) {
     const std::lock_guard guard{mutex_};
@@ -121,14 +125,14 @@ private:
     std::unique_lock guard{mutex_};
     const auto before = letters_.empty() ? UINT64_MAX : letters_.front().arrival;
     guard.unlock();
-    if (auto in = driver_.awaits_response() ? std::nullopt : engine_->begin_next(before)) {
+    if (auto in = driver_.awaits_response() ? std::nullopt : engine_->machine()->begin_next(before)) {
       if (!in->peer && in->message.protocol == gap_protocol())
         take_gap(in->message);
       else
         run_turn([&] { is_object_message(in->message) ? take_from_object(*in) : take_from_gateway(std::move(*in)); });
       return true;
     }
-    if (before == UINT64_MAX || !engine_->begin()) return false;
+    if (before == UINT64_MAX || !engine_->machine()->begin()) return false;
     guard.lock();
     auto element = std::move(letters_.front().element);
     letters_.pop_front();
@@ -143,7 +147,7 @@ private:
     std::unique_lock guard{mutex_};
     const bool has_letter = std::ranges::any_of(letters_, passes);
     guard.unlock();
-    if (!has_letter || !engine_->begin()) return false;
+    if (!has_letter || !engine_->machine()->begin()) return false;
     guard.lock();
     const auto letter = std::ranges::find_if(letters_, passes);
     auto element = std::move(letter->element);
@@ -176,7 +180,7 @@ private:
     }
     current() = outer;
     if (failure.code == errc::none)
-      if (const auto done = engine_->commit(); !done) failure = done.error();
+      if (const auto done = engine_->machine()->commit(); !done) failure = done.error();
     if (failure.code != errc::none) undo(failure, may_retry);
     request_ = {};
     has_skipped_ = is_request_kept_ = engine_->notes.has_started_task = false;
@@ -191,12 +195,9 @@ private:
   /// The actor's memory may be ahead of its store now, so the actor ends, and the node spawns another. That is not
   /// needed after the turn of an object, unless that has started a task.
   void undo(const error& why, bool may_retry) {
-    keep_request();
-    const bool is_of_object = with_machine(*engine_, [](turn_machine& machine) -> expected<unit> {
-                                HANSE_TRY(const auto* objects, machine.objects());
-                                return objects->has_turn() ? ok() : expected<unit>{errc::not_found};
-                              }).has_value();
-    engine_->abort(why, may_retry);
+    close_request(request_outcome::failed);
+    const bool is_of_object = engine_->machine()->is_turn_of_object();
+    engine_->machine()->abort(why, may_retry);
     const auto reason =
         engine_->state().is_closed ? closed_reason() : caf::make_error(caf::sec::runtime_error, to_string(why));
     if (current_ && current_->mid.is_request() && !current_->mid.is_answered() && !is_request_kept_)
@@ -213,11 +214,7 @@ private:
   void take_from_object(const inbound& in) {
     set_no_sender();
     trace_context context;
-    if (is_followed(in.message.trace))
-      static_cast<void>(with_machine(*engine_, [&context](turn_machine& machine) { // it has begun this turn
-        context = machine.trace_of_turn();
-        return ok();
-      }));
+    if (is_followed(in.message.trace)) context = engine_->machine()->trace_of_turn();
     const trace_scope continued{&traces_, context.place ? &context : nullptr};
     run_object_message(object_handlers, in.message.body.view());
   }
@@ -235,11 +232,8 @@ private:
   void take_from_gateway(inbound&& in) {
     const auto gateway = engine_->gateway();
     if (!gateway) throw store_error{{errc::cancelled, "the engine has stopped"}};
-    std::vector<inbound> one;
-    one.push_back(std::move(in));
     is_taking_from_gateway_ = true;
-    compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
-                    caf::make_message(std::move(one)), nullptr);
+    static_cast<durable_gateway*>(gateway->get())->take_in_turn(std::move(in));
     is_taking_from_gateway_ = false;
     is_refused_ = from_gateway_.empty();
     for (auto& element : std::exchange(from_gateway_, {})) {
@@ -259,14 +253,10 @@ private:
 
   /// The engine stores a message that must not get lost, and the actor keeps any other in memory.
   void skip() {
-    bool is_stored = false;
-    const auto done = with_machine(*engine_, [&is_stored](turn_machine& machine) -> expected<unit> {
-      HANSE_TRY(is_stored, machine.skip());
-      return ok();
-    });
-    if (!done) throw store_error{done.error()};
+    const auto is_stored = engine_->machine()->skip();
+    if (!is_stored) throw store_error{is_stored.error()};
     has_skipped_ = true;
-    if (is_stored)
+    if (*is_stored)
       keep_request();
     else
       skipped_.push_back(std::move(current_));

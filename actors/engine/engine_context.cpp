@@ -1,12 +1,12 @@
 // What a node gives each of its engines: peers, clock, randomness, and a way to report events.
 #include "hanse/actors/base/internal/shortened.hpp"
+#include "hanse/actors/base/internal/turn_scope.hpp"
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/proxies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
 namespace hanse {
@@ -170,7 +170,7 @@ std::string engine_context::name_in_log() const {
 
 void engine_context::event(std::string name, std::vector<event_field> fields) const {
   auto engine_name = name_in_log();
-  if (durable_engine::current() == nullptr) return report_event(*core_, self_, engine_name, name, fields);
+  if (internal::current_turn() == nullptr) return report_event(*core_, self_, engine_name, name, fields);
   auto report = [core = std::weak_ptr{core_}, self = self_, event = std::move(name), fields = std::move(fields),
                  engine_name = std::move(engine_name)] {
     if (const auto alive = core.lock()) report_event(*alive, self, engine_name, event, fields);

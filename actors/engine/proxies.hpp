@@ -4,8 +4,8 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/routing/gate.hpp"
-#include "hanse/protocols/routing/open_calls.hpp"
 
 namespace hanse {
 
@@ -57,8 +57,8 @@ expected<unit> start_handles(node_core& core, own_system own, std::size_t memory
 void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,
                    compat::host_type* host);
 
-/// Closes a request that came through `gateway` without an answer, because its turn is undone.
-void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id request);
+/// Returns what reads the figures of the engine behind a gateway that `make_gateway` has made.
+std::function<std::vector<handler_figures>()> figures_behind(const caf::strong_actor_ptr& gateway);
 
 identity engine_behind(const caf::strong_actor_ptr& gateway); ///< none unless `make_gateway` has made it
 

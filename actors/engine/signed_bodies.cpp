@@ -1,8 +1,8 @@
 #include "hanse/actors/engine/signed_bodies.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/base/internal/turn_scope.hpp"
 #include "hanse/actors/engine/bodies/handle_scope.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 namespace hanse::internal {
 namespace {

@@ -23,9 +23,9 @@ constexpr std::uint32_t newcomer_ms = 1'000; ///< how long members may not serve
 template <class Mode>
 auto write_domain_value(const Mode& mode, const internal::domain_state& state, value_change change) {
   if constexpr (std::is_same_v<Mode, non_blocking>)
-    if (auto* turn = durable_engine::current())
+    if (auto* turn = internal::current_turn())
       return internal::order_in_turn(
-          *turn, state.parts->core(), mode.self.lock(), state.id, internal::value_write_protocol(),
+          *turn, mode.self.lock(), state.id, internal::value_write_protocol(),
           shared_bytes{internal::encode_value_write({state.id, std::move(change.key), std::move(change.value)})});
   return perform<unit>(mode, state.parts,
                        [domain = state.id, change = std::move(change)](const operation& op, const finish<unit>& done) {
@@ -233,7 +233,7 @@ auto basic_domain<Mode>::erase(std::string key) const -> result<unit> {
 template <class Mode>
 auto basic_domain<Mode>::update(std::vector<value_change> changes) const -> result<unit> {
   if constexpr (std::is_same_v<Mode, non_blocking>)
-    if (durable_engine::current() && !changes.empty()) { // they commit with the turn, and keep their order
+    if (internal::current_turn() && !changes.empty()) { // they commit with the turn, and keep their order
       for (std::size_t i = 0; i + 1 < changes.size(); ++i) write_domain_value(mode_, *state_, std::move(changes[i]));
       return write_domain_value(mode_, *state_, std::move(changes.back()));
     }

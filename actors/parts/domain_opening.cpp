@@ -1,7 +1,7 @@
 // Creates, joins and opens domains, for a node and for an engine's context.
+#include "hanse/actors/base/internal/turn_scope.hpp"
 #include "hanse/actors/caf_private/message_hold.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/domains/config/invitation.hpp"
 
 #include <algorithm>
@@ -12,8 +12,9 @@ namespace internal {
 
 void begin_operation(const std::shared_ptr<part_owner>& parts, std::function<void(const error&)> fail,
                      std::function<void(const operation&)> step) {
-  if (auto* turn = durable_engine::current()) // it must not act before the turn has committed
-    return turn->defer([parts, fail = std::move(fail), step = std::move(step)] { begin_operation(parts, fail, step); });
+  if (internal::current_turn()) // it must not act before the turn has committed
+    return internal::run_when_committed(
+        [parts, fail = std::move(fail), step = std::move(step)] { begin_operation(parts, fail, step); });
   const auto explain = [parts, fail = std::move(fail)](const error& why) {
     fail(parts->has_stopped() ? error{errc::cancelled, "the node has stopped"} : why);
   };

@@ -179,9 +179,9 @@ auto untyped_topic<Mode>::publish_body(expected<bytes> body) const -> result<uni
   if constexpr (std::is_same_v<Mode, non_blocking>) event.source = caller_of(mode_.self.lock(), mode_.self.lock()).id;
   const auto refusal = body ? state_->refusal : body.error();
   if constexpr (std::is_same_v<Mode, non_blocking>)
-    if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none) {
+    if (auto* turn = current_turn(); turn && refusal.code == errc::none) {
       renew(*state_);
-      return order_in_turn(*turn, state_->parts->core(), mode_.self.lock(), id(), actors_protocol(), event.body);
+      return order_in_turn(*turn, mode_.self.lock(), id(), actors_protocol(), event.body);
     }
   return perform_on_topic<unit>(
       mode_, state_, [topic = state_, event, refusal](const operation& op, const finish<unit>& done) {
@@ -213,12 +213,11 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
     };
   const auto refusal = subscriber ? state_->refusal : error{errc::bad_value, "the subscriber is an empty handle"};
   std::function<void()> forget;
-  if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none) {
-    forget =
-        subscribe_in_turn(*turn, state_->parts->core(), subscriber, request, [options](const topic_notice& notice) {
-          if (options.on_gap && notice.is_missed) options.on_gap(notice.gap->lost.last - notice.gap->lost.first + 1);
-          if (options.on_lost) options.on_lost(*notice.gap);
-        });
+  if (auto* turn = current_turn(); turn && refusal.code == errc::none) {
+    forget = subscribe_in_turn(*turn, subscriber, request, [options](const topic_notice& notice) {
+      if (options.on_gap && notice.is_missed) options.on_gap(notice.gap->lost.last - notice.gap->lost.first + 1);
+      if (options.on_lost) options.on_lost(*notice.gap);
+    });
     if (forget) turn->event_handlers[id()] = handlers;
   }
   std::function<void(const topic_delivery&)> follower;

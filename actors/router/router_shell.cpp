@@ -3,6 +3,7 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/departures.hpp"
 #include "hanse/actors/base/internal/lone_steps.hpp"
+#include "hanse/actors/base/internal/router_extension.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
@@ -10,12 +11,9 @@
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/proxies.hpp"
-#include "hanse/actors/engine/sessions/session_table.hpp"
 #include "hanse/actors/router/internal/engine_ends.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/store/internal/local_clock.hpp"
-#include "hanse/actors/turns/internal/copies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/domains/storage/block_message.hpp"
@@ -109,7 +107,6 @@ router_actor::behavior_type router_shell::make_behavior() {
 
       // from whoever starts, moves or ends an engine
       [this](add_engine_atom, engine_entry& e) -> caf::result<void> {
-        if (const auto core = e.is_durable ? core_.lock() : nullptr) internal::describe_copy(*core, e);
         if (const auto allowed = router_.check_copy(e); !allowed) {
           e.halt(allowed.error());
           compat::send(self_, actor_of<gateway_actor>(e.gateway), stop_atom_v, caf::error{});
@@ -117,7 +114,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         }
         follow(e);
         if (e.is_durable) engines_with_records_.push_back(e.id);
-        if (sessions_ && !e.is_durable) sessions_->resources->add_key(*e.key);
+        if (extension_) extension_->engine_added(e);
         run([&] { router_.add_engine(std::move(e)); });
         return {};
       },
@@ -150,10 +147,10 @@ router_actor::behavior_type router_shell::make_behavior() {
       // from services and carriers
       [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
       [this](add_service_atom, const std::string& protocol, const caf::strong_actor_ptr& service) {
-        if (const auto core = protocol == internal::session_protocol().name ? core_.lock() : nullptr;
-            core && core->sessions) {
-          sessions_ = core->sessions;
-          sessions_->attach(router_);
+        if (const auto core = is_extended_ ? nullptr : core_.lock(); core && core->extension) {
+          is_extended_ = true;
+          extension_ = core->extension;
+          extension_->attach(router_);
         }
         return add_service(service, [&] { return router_.serve(protocol, service); });
       },
@@ -309,11 +306,9 @@ router_actor::behavior_type router_shell::make_behavior() {
 /// committed. It has no actor if that is all that it still has to do.
 void router_shell::follow(const engine_entry& e) {
   const std::weak_ptr<void> hosting = hostings_[e.id] = std::make_shared<unit>();
-  const auto core = e.is_durable ? core_.lock() : nullptr;
-  const std::weak_ptr<durable_engine> durable = core ? core->durable->find(e.id) : nullptr;
   const auto name = e.is_leased ? std::nullopt : std::optional{e.name}; // an actor behind a handle is no engine
   const auto on_end = [this, router = caf::weak_actor_ptr{self_->ctrl()}, id = e.id, name, hosting,
-                       durable](const caf::error& reason) {
+                       finish = e.finish](const caf::error& reason) {
     if (const auto alive = name && internal::is_fault(reason) ? router.lock() : nullptr)
       internal::run_in(alive, [this, engine = name->empty() ? to_short_string(id) : *name, text = to_string(reason)] {
         if (!is_stopping_) services_->log(log_level::error, "engine_failed", {{"engine", engine}, {"reason", text}});
@@ -325,8 +320,7 @@ void router_shell::follow(const engine_entry& e) {
           if (!hosting.expired()) remove_ended(id, why, encoded);
         });
     };
-    const auto engine = durable.lock();
-    engine ? internal::finish_engine(*engine, remove) : remove();
+    finish ? finish(remove) : remove();
   };
   const auto actor = e.engine.as<caf::strong_actor_ptr>();
   const auto restart = [this, router = caf::weak_actor_ptr{self_->ctrl()}, id = e.id, again = e.restart] {
@@ -350,8 +344,7 @@ void router_shell::remove_ended(const identity& id, const error& why, bytes reas
     // Its streams end with it, so it stays until they have delivered what it has sent. A durable engine has stored
     // that, and a program that has left its socket must be able to come back at once.
     const auto* entry = router_.engines().find(id);
-    const bool has_sessions = router_.known().options().replaces_middleman;
-    if (!has_sessions && (!entry || entry->is_durable || entry->is_in_program)) return remove();
+    if (!is_extended_ && (!entry || entry->is_durable || entry->is_in_program)) return remove();
     if (router_.sends_pieces(id)) {
       self_->run_delayed(pieces_poll, [this, id, why, hosting, reason, remove] {
         hosting.expired() ? run(remove) : remove_ended(id, why, reason);
@@ -359,18 +352,18 @@ void router_shell::remove_ended(const identity& id, const error& why, bytes reas
       return;
     }
     const auto is_own = [id](const identity& source, const identity&) { return source == id; };
-    if (!has_sessions && !router_.has_under_way(is_own)) return remove();
+    if (!is_extended_ && !router_.has_under_way(is_own)) return remove();
     router_.after_streams(is_own, remove);
   });
 }
 
 void router_shell::engine_restarted(const identity& id) {
   router_.engine_restarted(id);
-  if (sessions_) sessions_->engine_restarted(id, self_->context());
+  if (extension_) extension_->engine_restarted(id, self_->context());
 }
 
 void router_shell::take_queue() {
-  if (sessions_) take_posts(sessions_->take_posts(self_->context()));
+  if (extension_) take_posts(extension_->take_posts(self_->context()));
   const auto results = posts_->take_results();
   take_posts(posts_->take());
   if (!results.empty()) router_.handled(results);
@@ -388,13 +381,12 @@ void router_shell::show_resharding_records() {
   if (services_->is_unheard && !router_.is_unheard()) // only now does it know whether it has to look them up
     for (const auto& e : router_.engines().all())
       if (e.is_durable) engines_with_records_.push_back(e.id);
-  const auto core = engines_with_records_.empty() ? nullptr : core_.lock();
   const auto find = [this](const identity& record) {
     router_.look_up(record);
     return router_.known().adverts().engine(record);
   };
   for (const auto& id : std::exchange(engines_with_records_, {}))
-    if (const auto engine = core ? core->durable->find(id) : nullptr) internal::show_resharding_record(*engine, find);
+    if (const auto* engine = router_.engines().find(id); engine && engine->show_record) engine->show_record(find);
 }
 
 void router_shell::finish() {
@@ -425,14 +417,14 @@ void router_shell::finish() {
   for (const auto& change : out.peers) tell_services(change);
   // A session ends before the deliveries, which may begin the next one. Otherwise, a server would get the new
   // registration of a client first, and then take the old session's `down` for the end of the new one.
-  if (sessions_) sessions_->lose(out.gone, self_->context());
+  if (extension_) extension_->lose(out.gone, self_->context());
   for (auto& round : out.earlier) deliver(std::move(round));
   if (!out.deliveries.empty() || !out.answers.empty()) deliver({std::move(out.deliveries), std::move(out.answers)});
   if (const auto core = out.gone.empty() ? nullptr : core_.lock()) core->handles->gone(out.gone, self_->context());
   for (const auto& gateway : out.released) {
     compat::send(self_, actor_of<gateway_actor>(gateway), stop_atom_v, caf::error{});
-    if (sessions_)
-      sessions_->engine_removed(internal::engine_behind(gateway.as<caf::strong_actor_ptr>()), self_->context());
+    if (extension_)
+      extension_->engine_removed(internal::engine_behind(gateway.as<caf::strong_actor_ptr>()), self_->context());
   }
   if (const auto changes = router_.known().changes(); changes != told_changes_ && !followers_.empty()) {
     told_changes_ = changes;
@@ -603,7 +595,7 @@ void router_shell::note_congestion(link_id link) {
 
 void router_shell::close_link(const pool_effects::closing& link) {
   compat::send(self_, transport_, close_link_atom_v, link.link, link.why, link.graceful);
-  if (!is_stopping_ || !router_.known().options().replaces_middleman || !link.graceful) return;
+  if (!is_stopping_ || !is_extended_ || !link.graceful) return;
   // A peer that stands still never says goodbye, and must not make the stop last longer.
   const auto deadline = router_.stop_deadline();
   const auto left = std::chrono::milliseconds{deadline - std::min(deadline, services_->now_ms())};
@@ -622,23 +614,23 @@ void router_shell::begin_delivering() {
     if (const auto link = router_.link_to(peer)) compat::send(self_, actor_of<link_actor>(link), wind_down_atom_v);
 }
 
-/// A router that winds down takes no more chunks. So sessions finish first, or two nodes that stop at once would each
-/// wait for the other's acknowledgements.
+/// A router that winds down takes no more chunks. So its extension finishes first, or two nodes that stop at once would
+/// each wait for the other's acknowledgements.
 void router_shell::begin_stop() {
   if (std::exchange(is_stopping_, true)) return;
   begin_delivering();
-  if (!sessions_) router_.wind_down();
+  if (!extension_) router_.wind_down();
 }
 
 void router_shell::go_on_stopping() {
-  if (!sessions_) { // there were none, or they have been closed below
+  if (!extension_) { // there was none, or it has been closed below
     if (router_.may_stop(!posts_->empty())) stop();
     return;
   }
-  const bool is_busy = sessions_->is_busy();
+  const bool is_busy = extension_->is_busy();
   if (is_busy && !router_.is_stop_overdue()) return;
   if (is_busy) services_->note_loss_at_stop({{"in", "sessions"}});
-  run([this, closing = std::exchange(sessions_, nullptr)] {
+  run([this, closing = std::exchange(extension_, nullptr)] {
     closing->close(self_->context());
     take_posts(closing->take_posts(self_->context()));
     router_.wind_down();

@@ -15,7 +15,7 @@ namespace hanse {
 struct node_core;
 
 namespace internal {
-class session_table;
+class router_extension;
 } // namespace internal
 
 class router_shell : private router_observer {
@@ -79,16 +79,16 @@ private:
   store_actor store_;
   std::weak_ptr<const node_core> core_;
   router router_;
-  std::shared_ptr<internal::session_table> sessions_;  ///< null without hanse::remoting, and once they are closed
-  std::vector<caf::weak_actor_ptr> followers_;         ///< get routes_changed_atom
-  std::map<identity, std::shared_ptr<void>> hostings_; ///< of the engines here; see `follow`
-  std::set<identity> awaited_;                         ///< see `ask_to_dial_later`
-  std::map<identity, std::string> behind_;             ///< the names of the engines of which the log says so
-  std::vector<identity> engines_with_records_;         ///< see `show_resharding_records`
+  std::shared_ptr<internal::router_extension> extension_; ///< null once it is closed
+  std::vector<caf::weak_actor_ptr> followers_;            ///< get routes_changed_atom
+  std::map<identity, std::shared_ptr<void>> hostings_;    ///< of the engines here; see `follow`
+  std::set<identity> awaited_;                            ///< see `ask_to_dial_later`
+  std::map<identity, std::string> behind_;                ///< the names of the engines of which the log says so
+  std::vector<identity> engines_with_records_;            ///< see `show_resharding_records`
   std::map<link_id, caf::actor_id> refused_links_;
   std::uint64_t told_changes_ = 0, told_incarnation_ = 0;
   std::size_t dropped_in_stop_ = 0; ///< messages and answers of this node's programs
-  bool is_stopping_ = false, has_stopped_ = false;
+  bool is_extended_ = false, is_stopping_ = false, has_stopped_ = false;
   tick_timer timer_;
 };
 

@@ -1,9 +1,9 @@
 // See automatic_logs.hpp.
 #include "hanse/actors/topics/automatic_logs.hpp"
 
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
 
 #include <algorithm>

@@ -1,9 +1,9 @@
 #include "hanse/actors/topics/topic_logs.hpp"
 
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/topics/archive_import.hpp"
 #include "hanse/actors/topics/automatic_logs.hpp"
 #include "hanse/actors/topics/ended_chains.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

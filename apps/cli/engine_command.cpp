@@ -58,6 +58,33 @@ void print_admission(command_context& c, const engine_admits_request::reply& ans
   c.out << "rule: " << printable(answer.rule) << '\n';
 }
 
+/// Returns the bound of the bucket that has this percentile.
+std::string percentile_text(const std::vector<std::uint64_t>& latencies, const std::vector<std::uint64_t>& bounds_us,
+                            std::uint64_t percent) {
+  const auto all = std::ranges::fold_left(latencies, std::uint64_t{0}, std::plus{});
+  if (all == 0 || latencies.size() != bounds_us.size() + 1) return "-";
+  std::uint64_t sum = 0;
+  for (std::size_t i = 0; i < bounds_us.size(); ++i)
+    if ((sum += latencies[i]) * 100 >= all * percent) return "< " + duration_text(bounds_us[i]);
+  return "> " + duration_text(bounds_us.back());
+}
+
+void print_engine_figures(command_context& c, const engine_figures_request::reply& answer) {
+  const auto text = [](std::optional<std::uint64_t> count) { return count ? std::to_string(*count) : "-"; };
+  text_table queues{{"engine", ">mailbox", ">outbox", ">workflows"}};
+  text_table calls{{"engine", "handler", ">calls", ">answered", ">failed", ">unhandled", ">in doubt", ">p50", ">p99"}};
+  for (const auto& e : answer.engines) {
+    const auto name = e.name.empty() ? to_short_string(e.id) : printable(e.name);
+    queues.add({name, text(e.mailbox), text(e.outbox), text(e.workflows)});
+    for (const auto& h : e.handlers)
+      calls.add({name, printable(h.name), text(h.calls), text(h.answered), text(h.failed), text(h.unhandled),
+                 text(h.in_doubt), percentile_text(h.latencies, answer.latency_bounds_us, 50),
+                 percentile_text(h.latencies, answer.latency_bounds_us, 99)});
+  }
+  queues.print_or(c.out, "no engines");
+  if (!calls.empty()) calls.print(c.out << '\n');
+}
+
 void print_engine_keys(command_context& c, const engine_keys_request::reply& answer) {
   text_table table{{"key", ">bytes"}};
   for (const auto& k : answer.keys) table.add({printable(k.key), std::to_string(k.size_bytes)});
@@ -276,6 +303,11 @@ void add_commands_for_engine_life(CLI::App& e, command_context& context) {
       e, context, "admits", "Show an engine's access rule, and why it admits or refuses a party", "payroll bob",
       "check the rule", print_admission);
   admits.add_option("PARTY", asked.party, "The name or identity of a node or an engine");
+
+  auto [showing, figures] = add_question<engine_figures_request>(
+      e, context, "figures", "Show the calls, outcomes and latencies of engines by handler, and what waits for them",
+      "hanse engine figures bank", "read the figures", print_engine_figures);
+  showing.add_option("ENGINE", figures.engine, "Only this engine");
 }
 
 void add_commands_for_engine_data(CLI::App& e, command_context& context) {

@@ -51,6 +51,7 @@ void runtime_backend::add_commands() {
   add(value_commands(parts_, life_));
   add(topic_commands(parts_, program_subscriptions_));
   add(block_commands(parts_, life_));
+  add(figure_commands(parts_));
   add(holder_commands(parts_));
   add(upkeep_commands(parts_, config_, life_, engines_, *mirror_));
   add(spread_commands(parts_));

@@ -3,11 +3,14 @@
 #pragma once
 
 #include "hanse/crypto/keys.hpp"
+#include "hanse/protocols/routing/advert.hpp"
 #include "hanse/protocols/routing/engine_access.hpp"
 #include "hanse/protocols/routing/group_send.hpp"
+#include "hanse/protocols/routing/handler_figures.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
 #include "hanse/protocols/wire/burst.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/protocols/wire/message_clock.hpp"
 
 #include <any>
 #include <atomic>
@@ -194,7 +197,9 @@ struct inbound {
   time_ms deadline_ms = 0;    ///< of a request, by this node's clock; 0: its caller has not said
   bool needs_outcome = false; ///< its caller may rely on the three outcomes: it is reliable, or a request to a domain
   bool was_kept = false;      ///< a durable engine has skipped or postponed it, and now reads it from its store
-  outbox_position position = {}; ///< from the header that the router removes for a service or a program's engine
+  outbox_position position = {};   ///< from the header that the router removes for a service or a program's engine
+  time_us arrived_us = 0;          ///< at its engine's port; 0: it has not come through there
+  std::shared_ptr<void> room = {}; ///< what a large message takes of its sender's share, until it is handled
 };
 
 /// The engine has handled (or refused) a reliable delivery.
@@ -218,6 +223,9 @@ struct engine_backlog {
   bool is_behind = false;
 };
 
+/// Returns the advert of an engine, or null.
+using advert_finder = std::function<const signed_engine_advert*(const identity&)>;
+
 /// A local engine as the router knows it.
 struct engine_entry {
   identity id;
@@ -239,12 +247,18 @@ struct engine_entry {
   std::function<void(const error&)> halt = {}; ///< lets no more turns begin, because another copy has been found
   std::vector<identity> supervisors = {};      ///< as in engine_options
   bool is_in_program = false;                  ///< it runs in a program at a socket
-  engine_backlog backlog = {};                 ///< only in the list of a node's engines
+  bool takes_pieces = false;                   ///< the engine of a program takes large messages
+  std::function<std::vector<handler_figures>()> figures = {}; ///< thread-safe
+  engine_backlog backlog = {};                                ///< only in the list of a node's engines
 
   // The router calls these in its own thread, if the engine is durable. See protocols/turn/internal/turn_causes.hpp.
   std::function<bool(const internal::lasting_cause&)> has_cause = {};
   /// A message has left without these causes. An empty list stands for all that the engine has now.
   std::function<void(const std::vector<internal::lasting_cause>&)> on_unnamed_causes = {};
+  /// The node may have a new record of the engine's resharding.
+  std::function<void(const advert_finder&)> show_record = {};
+  /// The engine's actor has ended. The engine calls back, from any thread, when it has delivered its last messages.
+  std::function<void(std::function<void()>)> finish = {};
 };
 
 /// The last protocol in the advert of a durable engine. Senders repeat their messages to it across its moves.

@@ -24,6 +24,7 @@ enum class member_health : std::uint8_t { good, paused, stalled };
 /// The criteria of ranking.hpp, in their order; smaller is better.
 struct standing {
   candidate_grade chances = candidate_grade::good;
+  bool is_older = false;
   member_health health = member_health::good;
   bool is_remote = false;
   bool is_unconnected = false;
@@ -39,7 +40,7 @@ struct standing {
   friend auto operator<=>(const standing&, const standing&) = default;
 
   /// What goes before speed and load.
-  auto merit() const { return std::tie(chances, health, is_remote, is_unconnected, distrust, disrepute); }
+  auto merit() const { return std::tie(chances, is_older, health, is_remote, is_unconnected, distrust, disrepute); }
 };
 
 /// Spreads requests with different `tie` over equal candidates. A multiplicative mix is enough for that.
@@ -64,6 +65,7 @@ standing standing_of(const candidate_report& c, const route_request& request, de
     s.turn = key_rank(key, c.destination);
     return s;
   }
+  s.is_older = c.status.is_older;
   if (c.status.is_paused) s.health = member_health::paused;
   if (c.status.is_stalled) s.health = member_health::stalled;
   s.is_remote = !c.local;
@@ -113,6 +115,7 @@ std::string_view setback_of(const standing& s, const member_status& status) {
   if (status.is_unreachable) return "its node cannot be dialled";
   if (s.chances == candidate_grade::doubtful)
     return status.has_engine ? "it has just refused a message" : "it advertises no engine for the protocol";
+  if (s.is_older) return "its engine has an older version of the protocol";
   if (s.health == member_health::stalled) return "its answers are overdue";
   if (s.health == member_health::paused) return "it has missed or failed calls, and gets a trial call after a pause";
   if (s.disrepute > 0) return "its node has broken protocols";

@@ -47,6 +47,7 @@ std::string to_string(const way& w);
 /// What a node has observed of one member of a group or a domain. The defaults describe a member that has had no call.
 struct member_status {
   bool has_engine = true;      ///< for the message's protocol, as far as the node knows
+  bool is_older = false;       ///< its engines have a lower minor version than the message, so may lack its handler
   bool is_served_here = false; ///< the member of a domain is this node, and one of its engines serves the domain
   bool is_unreachable = false; ///< the last dials of its node have failed, and there is no other way
   bool has_refused = false;    ///< a message, a moment ago

@@ -57,6 +57,7 @@ struct encoded_question {
   protocol_id protocol;
   bytes arguments = {};
   std::uint64_t handler = 0; ///< as in call_header
+  bool is_safe_to_repeat = false;
 };
 
 /// What an object waits for, and how it continues.

@@ -62,20 +62,25 @@ expected<object_head> decode_object_head(byte_view value) {
 
 bool workflow_row::is_complete() const {
   const auto count = [this](heard what) { return static_cast<std::size_t>(std::ranges::count(outcomes, what)); };
-  if (enough == 0) return count(heard::nothing) == 0;
-  return count(heard::answer) >= enough || count(heard::answer) + count(heard::nothing) < enough;
+  const auto open = count(heard::nothing) + count(heard::error_until_repeat);
+  if (enough == 0) return open == 0;
+  return count(heard::answer) >= enough || count(heard::answer) + open < enough;
 }
 
 bytes encode(const workflow_row& row) {
   assert(row.asked.size() == row.outcomes.size());
-  return encode_array(row.key, row.enough, row.at, row.asked, row.outcomes);
+  if (row.timeout_at_ms == 0) return encode_array(row.key, row.enough, row.at, row.asked, row.outcomes);
+  return encode_array(row.key, row.enough, row.at, row.asked, row.outcomes, row.timeout_at_ms, row.pause_ms);
 }
 
 expected<workflow_row> decode_workflow_row(byte_view value) {
   workflow_row row;
   msgpack_reader in{value};
-  read_array(in, field(row.key, object_key_size_max), row.enough, field(row.at, workflow_row::stage::timed_out),
-             list_of(row.asked, questions_max), list_of(row.outcomes, questions_max, workflow_row::heard::error));
+  const bool may_repeat = in.array(7) == 7;
+  read_values(in, field(row.key, object_key_size_max), row.enough, field(row.at, workflow_row::stage::timed_out),
+              list_of(row.asked, questions_max),
+              list_of(row.outcomes, questions_max, workflow_row::heard::error_until_repeat));
+  if (may_repeat) read_values(in, row.timeout_at_ms, row.pause_ms);
   HANSE_CHECK(in.finish());
   if (row.asked.size() != row.outcomes.size()) return errc::bad_value;
   return row;

@@ -2,7 +2,7 @@
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
-#include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

@@ -2,7 +2,7 @@
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
-#include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/turn/internal/message_balance.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -125,11 +125,15 @@ bool turn_machine::revive(std::uint64_t quota_bytes) {
   if (phase_ != run_phase::ending || turn_) return false;
   phase_ = run_phase::open;
   is_started_ = false;
+  replace_host(quota_bytes);
+  reopen_keys();
+  return true;
+}
+
+void turn_machine::replace_host(std::uint64_t quota_bytes) {
   failures_ = 0;
   notice_.reset();
   state_.set_quota(quota_bytes);
-  reopen_keys();
-  return true;
 }
 
 void turn_machine::shut() {

@@ -554,7 +554,10 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
   const auto destination = e.destination;
   auto& l = queues_.at(destination);
   leave_window(found->second);
-  const auto failure = outcome.fault && outcome.from != destination ? outcome.fault->code : errc::none;
+  // A plain engine that ends refuses the requests that it has not begun, and may be back soon.
+  const bool has_ended =
+      outcome.fault && outcome.fault->code == errc::engine_down && outcome.fault->outcome == request_outcome::unhandled;
+  const auto failure = outcome.fault && (outcome.from != destination || has_ended) ? outcome.fault->code : errc::none;
   if (!may_pass(failure)) {
     l.places = std::min(l.places + 1, queue_places_max);
     l.pause_ms = 0;

@@ -1,7 +1,7 @@
 // See internal/turn_sender.hpp.
 #include "hanse/protocols/turn/internal/turn_sender.hpp"
 
-#include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/turn/internal/overflow_rows.hpp"
 
 namespace hanse::internal {

@@ -1,5 +1,8 @@
 // See internal/workflows.hpp.
 #include "hanse/protocols/turn/internal/workflows.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <format>
 
 namespace hanse::internal {
 namespace {
@@ -16,6 +19,13 @@ question_outcome missing_outcome(const workflow_row& row, std::size_t index) {
                                                  : " has not answered before the timeout";
   return {
       fault_of({errc::in_doubt, to_short_string(row.asked[index]) + why + ", and may have handled the durable call"})};
+}
+
+post durable_call_to(const identity& asked, const protocol_id& protocol, bytes body) {
+  auto p = note_to({}, asked, protocol, shared_bytes{std::move(body)});
+  p.message.kind = message_kind::ask;
+  p.reliable = p.is_patient = true;
+  return p;
 }
 
 } // namespace
@@ -38,9 +48,16 @@ expected<std::vector<post>> workflows::begin(std::uint64_t number, conversation_
     const question_id id{number, static_cast<std::uint32_t>(posts.size())};
     auto body = hanse::encode(call_header{.sender = actor_address{}, .handler = durable_call.handler, .question = id});
     append(body, durable_call.arguments);
-    auto& p = posts.emplace_back(note_to({}, durable_call.to, durable_call.protocol, shared_bytes{std::move(body)}));
-    p.message.kind = message_kind::ask;
-    p.reliable = p.is_patient = true;
+    if (durable_call.is_safe_to_repeat) {
+      if (body.size() > stored_answer_size_max)
+        return error{errc::too_long,
+                     std::format("a durable call that is safe to repeat has at most {} bytes", stored_answer_size_max)};
+      state_.replace(outcome_key(number, count + posts.size()), 0,
+                     encode_array(to_string(durable_call.protocol), body));
+      row.timeout_at_ms = now() + std::min(plan.timeout_ms, wire_number_max - now());
+      row.pause_ms = repeat_pause_min_ms;
+    }
+    posts.push_back(durable_call_to(durable_call.to, durable_call.protocol, std::move(body)));
     if (!durable_call.to) return error{errc::bad_value, "a durable call needs the identity of an engine"};
     row.asked.push_back(durable_call.to);
   }
@@ -63,10 +80,52 @@ void workflows::store(const open_workflow& c) {
   state_.replace(workflow_key(c.number), c.stored_size, encode(c.row));
 }
 
-void workflows::put_outcome(open_workflow& c, std::size_t index, const question_outcome& outcome) {
+/// A repetition that is refused says nothing of the tries before it.
+expected<unit> workflows::put_outcome(open_workflow& c, std::size_t index, question_outcome outcome) {
+  auto key = outcome_key(c.number, index);
+  HANSE_TRY(const auto stored, c.row.timeout_at_ms == 0 ? bytes{} : rows_.get(key));
+  if (!stored.empty() && outcome.fault && outcome_of(*outcome.fault) == request_outcome::unhandled) {
+    HANSE_TRY(auto earlier, decode_question_outcome(stored));
+    if (earlier.fault && outcome_of(*earlier.fault) != request_outcome::unhandled) outcome = std::move(earlier);
+  }
   c.row.outcomes[index] = outcome.fault ? heard::error : heard::answer;
-  state_.replace(outcome_key(c.number, index), 0, encode(outcome));
+  state_.replace(std::move(key), stored.size(), encode(outcome));
+  return ok();
 }
+
+// --- calls that are safe to repeat ---
+
+expected<unit> workflows::plan_repeat(open_workflow& c, std::size_t index, const fault_body& fault) {
+  const bool has_thrown = fault.code == exception_.code && fault.engine_category == exception_.engine_category &&
+                          fault.engine_code == exception_.engine_code;
+  const auto due_ms = now() + c.row.pause_ms;
+  if (c.row.at != stage::waits || due_ms >= c.row.timeout_at_ms || !(has_thrown || may_pass(fault.code))) return ok();
+  HANSE_TRY(const auto call, rows_.get(c.call_key(index)));
+  if (call.empty()) return ok();
+  c.row.outcomes[index] = heard::error_until_repeat;
+  HANSE_TRY(const auto timer, state_.read_timer(c.timer()));
+  return due_ms < timer.due_ms ? timers_.set_at(c.timer(), due_ms, timer.body.view()) : ok();
+}
+
+expected<unit> workflows::repeat(open_workflow c, byte_view continuation) {
+  for (auto i = c.row.asked.size(); i-- > 0;) { // each goes before the others
+    if (c.row.outcomes[i] != heard::error_until_repeat) continue;
+    HANSE_TRY(const auto stored, rows_.get(c.call_key(i)));
+    std::string name;
+    bytes body;
+    msgpack_reader in{stored, stored.size()};
+    read_array(in, field(name, stored.size()), field(body, stored_answer_size_max));
+    HANSE_CHECK(in.finish());
+    HANSE_TRY(const auto protocol, parse_protocol_id(name));
+    send_first_(durable_call_to(c.row.asked[i], protocol, std::move(body)), c.row.key);
+    c.row.outcomes[i] = heard::nothing;
+  }
+  c.row.pause_ms = std::min(2 * c.row.pause_ms, repeat_pause_max_ms);
+  store(c);
+  return timers_.set_at(c.timer(), c.row.timeout_at_ms, continuation);
+}
+
+// --- outcomes ---
 
 expected<bool> workflows::take_outcome(const question_id& call_id, const identity& from,
                                        const question_outcome& outcome) {
@@ -75,7 +134,8 @@ expected<bool> workflows::take_outcome(const question_id& call_id, const identit
   HANSE_TRY(auto c, std::move(loaded));
   const auto i = call_id.index;
   if (i >= c.row.asked.size() || c.row.asked[i] != from || c.row.outcomes[i] != heard::nothing) return false;
-  put_outcome(c, i, outcome);
+  HANSE_CHECK(put_outcome(c, i, outcome));
+  if (outcome.fault) HANSE_CHECK(plan_repeat(c, i, *outcome.fault));
   if (c.row.at == stage::waits && c.row.is_complete()) {
     c.row.at = stage::has_enough;
     follow_open_calls(c, durable_call_notice::parting);
@@ -112,9 +172,10 @@ bool workflows::follow_open_calls(const open_workflow& c, durable_call_notice wh
 /// The outbox is no part of a turn, so the turn must be one that cannot be undone.
 expected<unit> workflows::withdraw(open_workflow c, stage why, byte_view continuation) {
   for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
+    if (c.row.outcomes[i] == heard::error_until_repeat) c.row.outcomes[i] = heard::error;
     if (c.row.outcomes[i] != heard::nothing) continue;
     HANSE_TRY(const auto may_have_arrived, outbox_->withdraw(c.row.asked[i], {c.number, i}));
-    if (!may_have_arrived) put_outcome(c, i, {withdrawal()});
+    if (!may_have_arrived) HANSE_CHECK(put_outcome(c, i, {withdrawal()}));
   }
   c.row.at = why;
   store(c);
@@ -134,7 +195,8 @@ expected<unit> workflows::cut_short(std::uint64_t number) {
 expected<std::optional<std::vector<question_outcome>>> workflows::finish(std::uint64_t number, byte_view continuation) {
   HANSE_TRY(auto c, load(number));
   if (c.row.at == stage::waits && !c.row.is_complete()) {
-    HANSE_CHECK(withdraw(std::move(c), stage::timed_out, continuation));
+    const bool is_early = now() < c.row.timeout_at_ms;
+    HANSE_CHECK(is_early ? repeat(std::move(c), continuation) : withdraw(std::move(c), stage::timed_out, continuation));
     return std::optional<std::vector<question_outcome>>{};
   }
   HANSE_TRY(auto outcomes, erase(c));
@@ -155,13 +217,12 @@ expected<std::vector<question_outcome>> workflows::erase(const open_workflow& c)
   std::vector<question_outcome> outcomes;
   outcomes.reserve(c.row.asked.size());
   for (std::size_t i = 0; i < c.row.asked.size(); ++i) {
-    if (c.row.outcomes[i] == heard::nothing) {
-      outcomes.push_back(missing_outcome(c.row, i));
-      continue;
-    }
+    const bool is_missing = c.row.outcomes[i] == heard::nothing, may_repeat = c.row.timeout_at_ms != 0;
+    HANSE_TRY(const auto call, may_repeat ? rows_.get(c.call_key(i)) : bytes{});
+    state_.replace(c.call_key(i), call.size(), {});
     auto key = outcome_key(c.number, i);
-    HANSE_TRY(const auto value, rows_.get(key));
-    HANSE_TRY(outcomes.emplace_back(), decode_question_outcome(value));
+    HANSE_TRY(const auto value, is_missing && !may_repeat ? bytes{} : rows_.get(key));
+    HANSE_TRY(outcomes.emplace_back(), is_missing ? missing_outcome(c.row, i) : decode_question_outcome(value));
     state_.replace(std::move(key), value.size(), {});
   }
   return outcomes;

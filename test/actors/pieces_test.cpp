@@ -1,5 +1,5 @@
 // The pieces of a large message at their receiver.
-#include "hanse/actors/base/internal/pieces.hpp"
+#include "hanse/actors/port/pieces.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,8 +1,8 @@
 // Which messages the queue to the router joins into bursts, and which it keeps apart.
 #include "actors/two_nodes.hpp"
 
+#include "hanse/actors/base/internal/sinks.hpp"
 #include "hanse/actors/base/post_queue.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 namespace post_queue_test {
 

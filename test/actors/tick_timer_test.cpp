@@ -1,8 +1,8 @@
 // The timer of actors around machines: which ticks come.
 #include "actors/two_nodes.hpp"
 
+#include "hanse/actors/base/internal/sinks.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 #include <caf/action.hpp>
 #include <doctest/doctest.h>

@@ -183,11 +183,12 @@ bool directory::has_engine(const route_candidate& member, const route_request& r
 member_status directory::status_of(const route_candidate& member, const route_request& request) const {
   const bool has_server = has_engine(member, request);
   const bool is_served_here = has_server && member.node == scope_.self && domains_.contains(request.destination);
-  // Only messages with a key pass the group table on their way to this node's own server.
+  // Messages without a key usually skip the group table on their way to this node's own server.
   auto status = is_served_here && request.routing.key == 0
                     ? member_status{}
                     : history_.status_of(service_of(request.destination, request.protocol), member.destination);
   status.has_engine = has_server;
+  status.is_older = has_server && domains_.contains(request.destination) && is_older(member.node, request.protocol);
   status.is_served_here = is_served_here;
   status.is_unreachable = undialable(member.node);
   return status;
@@ -200,6 +201,14 @@ std::vector<identity> directory::servers_at(const identity& node, const protocol
     return !advert || !speaks(*advert, protocol);
   });
   return engines;
+}
+
+bool directory::is_older(const identity& node, const protocol_id& protocol) const {
+  const auto is_as_new = [&](const identity& engine) {
+    const auto common = negotiate(shown_advert(engine)->protocols, protocol);
+    return common && common->minor == protocol.minor;
+  };
+  return protocol.minor != 0 && std::ranges::none_of(servers_at(node, protocol), is_as_new);
 }
 
 std::uint8_t directory::trust_in_member(const identity& node, const protocol_id& protocol) const {

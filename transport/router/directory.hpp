@@ -156,6 +156,9 @@ public:
   /// which domains an engine serves, so each of these may be the one that gets a message to a domain.
   std::vector<identity> servers_at(const identity& node, const protocol_id& protocol) const;
 
+  /// Whether no engine of the node has the minor version of `protocol`, or a later one.
+  bool is_older(const identity& node, const protocol_id& protocol) const;
+
   /// The member chooses among its servers, so the least trusted one counts.
   std::uint8_t trust_in_member(const identity& node, const protocol_id& protocol) const override;
 

@@ -36,15 +36,18 @@ expected<identity> engine_table::serving(const identity& domain, const protocol_
   const auto i = serving_.find(present_of(domain));
   if (i == serving_.end()) return error{errc::engine_down, "no engine of this node serves the domain"};
   error first, refusal;
+  identity older; // than the message, so it may lack the handler
   for (const auto& engine : i->second) {
     if (const auto admitted = admits ? admits(engines_.at(engine)) : ok(); !admitted) {
       refusal = admitted.error();
       continue;
     }
     const auto spoken = negotiate(engines_.at(engine).protocols, protocol);
-    if (spoken) return engine;
-    if (first.code == errc::none || spoken.code() == errc::unsupported_version) first = spoken.error();
+    if (spoken && spoken->minor == protocol.minor) return engine;
+    if (spoken && !older) older = engine;
+    if (!spoken && (first.code == errc::none || spoken.code() == errc::unsupported_version)) first = spoken.error();
   }
+  if (older) return older;
   return first.code != errc::none ? first : refusal;
 }
 

@@ -310,7 +310,7 @@ static void to_engine(router_parts& r, inbound&& in) {
   const auto room = is_for_actors ? charge_actors_message(r, target, in, call)
                                   : charge(r, {target}, in, call && call->has_deadline());
   if (!room) return turn_away(r, in, room.error(), room.code());
-  const bool is_piece_for_program = engine->is_in_program && call && call->header.kind == call_kind::piece;
+  const bool is_piece_for_program = engine->takes_pieces && call && call->header.kind == call_kind::piece;
   const bool keeps_header = engine->reads_call_headers || is_piece_for_program ||
                             (engine->is_in_program && call && is_plain_call(call->header));
   if (!keeps_header && !strip_header(r, in, call)) return;

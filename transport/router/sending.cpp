@@ -8,7 +8,7 @@
 //   hand_over      goes to a carrier or a link; the pool keeps it while the node is dialled
 #include "hanse/transport/router/internal/steps.hpp"
 
-#include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/topics/topic_body.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/turn/internal/turn_causes.hpp"
@@ -202,6 +202,13 @@ static void refuse_for_removed(router_parts& r, const post& p) {
 
 // --- checks, groups and streams ---
 
+/// Whether this node's engine for a domain may lack the message's handler, and another member is to be preferred.
+static bool has_newer_member(router_parts& r, const envelope& e) {
+  if (!r.known.domain(e.destination) || !r.known.is_older(r.self(), e.protocol)) return false;
+  const auto decided = r.known.decide({e.destination, e.routing, e.transport, e.id, 0, e.ttl_ms, 0, {}, e.protocol});
+  return decided && (decided->members.empty() ? *decided : decided->members.front()).what != route::kind::local;
+}
+
 /// A message to several receivers ends here, and each of its copies comes again with `group` set, and with `next_hop`
 /// if the group has chosen a node.
 static void admit(router_parts& r, post&& p) {
@@ -218,9 +225,10 @@ static void admit(router_parts& r, post&& p) {
       return outcomes::fail_post(r, p, {errc::unreachable, "this node has not started its domains"});
     e.destination = r.self();
   }
-  // A domain that is served here takes its message at once, unless a key must choose the member.
+  // A domain that is served here takes its message at once, unless a key or its version must choose the member.
   const bool spreads = e.destination.kind() == identity_kind::composite || r.known.domain(e.destination);
-  if (!p.group && !p.next_hop && spreads && (!is_here(r, e) || e.routing.key != 0)) return start_group(r, std::move(p));
+  if (!p.group && !p.next_hop && spreads && (!is_here(r, e) || e.routing.key != 0 || has_newer_member(r, e)))
+    return start_group(r, std::move(p));
   e.routing.key = 0;                                              // it does not travel
   if (p.group && !r.groups.sent(p.group, p.member, e.id)) return; // the group has ended while this waited for an id
   const auto asker = asker_of(r, p);

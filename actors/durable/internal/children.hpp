@@ -1,7 +1,7 @@
 // The engines that a durable engine spawns in its turns.
 #pragma once
 
-#include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/actors/durable/internal/durable_engine.hpp"
 
 namespace hanse::internal {
 

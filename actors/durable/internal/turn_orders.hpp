@@ -1,14 +1,14 @@
 // How the handles of topics and domains act in the turn of a durable engine: through its outbox.
 #pragma once
 
+#include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/actors/pending.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
 
 namespace hanse::internal {
 
 /// Makes an order to a topic or a domain part of the turn's commit. The result continues in the actor `self` when the
 /// order is done or abandoned. Without an actor, the node logs a failure.
-pending<unit> order_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
-                            const identity& to, const protocol_id& protocol, shared_bytes body);
+pending<unit> order_in_turn(durable_engine& turn, const caf::strong_actor_ptr& self, const identity& to,
+                            const protocol_id& protocol, shared_bytes body);
 
 } // namespace hanse::internal

@@ -60,12 +60,13 @@ bool engine_gateway::enqueue(caf::mailbox_element_ptr what, compat::host_type* h
   } else if (content.match_elements<std::vector<inbound>>()) {
     receive(content.get_mutable_as<std::vector<inbound>>(0), host);
   } else if (content.match_elements<caf::strong_actor_ptr>()) { // the engine was restarted
+    requests.note_restart();
     replace(content.get_as<caf::strong_actor_ptr>(0));
   } else if (content.match_elements<stop_atom, caf::error>()) {
     close(host);
     replace(nullptr);
-  } else if (content.match_elements<tick_atom>() && requests.needs_tick()) {
-    requests.expire(is_for_references() || engine(), host);
+  } else if (content.match_elements<tick_atom>()) {
+    requests.tick([this] { return is_for_references() || engine(); }, host);
   }
   return true;
 }
@@ -87,7 +88,12 @@ void engine_gateway::replace(caf::strong_actor_ptr engine) {
 
 // --- admission ---
 
-void engine_gateway::take(std::vector<inbound>& messages, const std::shared_ptr<reply_channel>& replies,
+void engine_gateway::receive(std::vector<inbound>& messages, compat::host_type* host) {
+  requests.receive(messages, host);
+  take(messages, replies_, host);
+}
+
+void engine_gateway::take(std::span<inbound> messages, const std::shared_ptr<reply_channel>& replies,
                           compat::host_type* next) {
   held_host host{home_system(), next};
   message_scope scope{*context_, engine_id, replies->through};
@@ -167,7 +173,6 @@ verdict engine_gateway::ask(const gate& rules, const call_header& h, const calle
     if (is_among_own && v.what == purpose::supervise && channels.is_own(who.node)) v.what = purpose::call;
   }
   v.names_reference &= !is_for_references();
-  v.is_awaited = true; // the router knows the engine's requests, and has asked about the pieces
   return rules.decide(v);
 }
 
@@ -209,12 +214,10 @@ expected<unit> engine_gateway::deliver(const arrival& a, compat::host_type* host
   // A header could make the engine handle something else than the question that it signs.
   const bool may_sign = key_ && a.in.message.kind == message_kind::ask && to.encoded.empty();
   const auto question = may_sign ? question_in(a.payload) : std::nullopt;
-  piece_store::whole large;
-  if (to.header->transfer) {
-    HANSE_TRY(large, context_->pieces.take(to.header->transfer));
-  }
-  auto call = decode(to, large.room ? byte_view{large.arguments} : question.value_or(a.payload));
+  auto call = to.header->transfer ? pieces_gone() : decode(to, question.value_or(a.payload));
+  if (to.handlers) figures_of(to, call ? call->handler : nullptr).count_call();
   if (!call) {
+    if (to.figures) to.figures->count_outcome(request_outcome::unhandled, 0);
     note_unreadable(a, call.error());
     return call.error();
   }
@@ -228,9 +231,15 @@ expected<unit> engine_gateway::deliver(const arrival& a, compat::host_type* host
   } else {
     enqueue_call(a, element, host);
   }
-  note_enqueued(to.receiver, host);
-  if (large.room) after_mailbox(to.receiver, [room = std::move(large.room)](bool) {}, host);
+  note_enqueued(a, host);
   return ok();
+}
+
+inline call_figures::of_handler& engine_gateway::figures_of(const addressing& to, const handler_types* handler) {
+  const auto name = handler ? handler->name : 0;
+  if (std::exchange(to.name_of_figures, name) != name || !to.figures)
+    to.figures = &requests.figures->of(handler ? rule_name_of(*handler) : other_handler);
+  return *to.figures;
 }
 
 inline expected<decoded_call> engine_gateway::decode(const addressing& to, byte_view arguments) {
@@ -285,6 +294,8 @@ inline caf::message_id engine_gateway::open_request_for(const arrival& a, const 
   auto r = a.as_request();
   if (r.message.kind != message_kind::ask && named) r.result_to = to.sender;
   r.callee = to.receiver->id();
+  r.figures = to.figures;
+  if (r.arrived_us == 0) r.arrived_us = context_->services->now_us();
   r.withholds_error = names_other_engine;
   r.may_stay_unread = is_blocking && !is_awaited;
   if (gate_->access && call.handler) r.handler = rule_name_of(*call.handler);
@@ -299,13 +310,12 @@ inline caf::message_id engine_gateway::open_request_for(const arrival& a, const 
 }
 
 open_request engine_gateway::arrival::as_request() const {
-  open_request r{{in.message, std::exchange(credits, {}), in.delivery, in.peer, payload.size(), in.deadline_ms},
-                 replies,
-                 !to.encoded.empty(),
-                 to.header && to.header->types};
+  open_request r{open_call_of(in, payload.size()), replies};
+  r.credits = std::exchange(credits, {});
+  r.has_header = !to.encoded.empty();
+  r.wants_types = to.header && to.header->types;
   r.is_only_copy = is_only_copy();
   r.message.id = id;
-  r.message.body = {};
   return r;
 }
 
@@ -363,9 +373,6 @@ expected<unit> engine_gateway::take_control(const addressing& to, byte_view payl
   switch (h.kind) {
   case call_kind::probe:
     return ok();
-  case call_kind::piece:
-    context_->plan_sweep();
-    return context_->pieces.put(h.transfer, payload, handle_scope::now->peer, engine_id, context_->services->now_ms());
   case call_kind::link:
   case call_kind::unlink:
   case call_kind::exit:
@@ -424,8 +431,8 @@ identity engine_behind(const caf::strong_actor_ptr& gateway) {
   return known ? known->engine_id : identity{};
 }
 
-void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id request) {
-  engine_gateway::of(gateway)->requests.forget(request.request_id().integer_value());
+std::function<std::vector<handler_figures>()> figures_behind(const caf::strong_actor_ptr& gateway) {
+  return [figures = engine_gateway::of(gateway)->requests.figures] { return figures->read(); };
 }
 
 caf::timespan time_left_of(const caf::strong_actor_ptr& sender, caf::message_id request) {

@@ -13,7 +13,7 @@
 // - A message for which the sender waits gets exactly one answer or result.
 //
 // This class has what all gateways do. mailbox_gateway.hpp completes it for plain actors, and
-// turns/durable_gateway.hpp for durable engines.
+// actors/durable/internal/durable_gateway.hpp for durable engines.
 #pragma once
 
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
@@ -34,10 +34,10 @@ public:
   void kill_proxy(compat::host_type*, caf::error) override { replace(nullptr); } ///< releases the engine
 
   /// Takes messages from the router.
-  virtual void receive(std::vector<inbound>& messages, compat::host_type* host) { take(messages, replies_, host); }
+  virtual void receive(std::vector<inbound>& messages, compat::host_type* host);
 
   /// Delivers messages, which are answered through `replies`.
-  void take(std::vector<inbound>& messages, const std::shared_ptr<reply_channel>& replies, compat::host_type* host);
+  void take(std::span<inbound> messages, const std::shared_ptr<reply_channel>& replies, compat::host_type* host);
 
   /// The number of requests and bursts that the engine has not handled yet.
   virtual std::size_t count_unhandled() { return requests.size(); }
@@ -61,6 +61,8 @@ protected:
     std::uint64_t handler = 0;
     std::optional<open_handlers> handlers = {}; ///< of an engine; other actors take any message
     provenance from = {};
+    mutable call_figures::of_handler* figures = nullptr; ///< of the handler of the last call
+    mutable std::uint64_t name_of_figures = 0;
     bool is_error = false;     ///< the message is a caf::error
     bool is_anonymous = false; ///< an own peer says in a session that the message has no sender
   };
@@ -93,7 +95,7 @@ protected:
   /// Enqueues a request, unless too little of its time is left when its handler would begin.
   virtual void enqueue_unless_late(const caf::strong_actor_ptr& receiver, caf::mailbox_element_ptr request,
                                    compat::host_type* host);
-  virtual void note_enqueued(const caf::strong_actor_ptr& /* receiver */, compat::host_type*) {}
+  virtual void note_enqueued(const arrival&, compat::host_type*) {}
 
   /// Whether delivered one-way messages of this size may give up their credit before they are handled.
   virtual bool may_trust(std::size_t /* size_bytes */) { return false; }
@@ -136,6 +138,7 @@ private:
                                        compat::host_type* host);
   caf::message_id open_request_for(const arrival& a, const decoded_call& call, std::optional<byte_view> question,
                                    compat::host_type* host);
+  call_figures::of_handler& figures_of(const addressing& to, const handler_types* handler);
   static expected<decoded_call> decode(const addressing& to, byte_view arguments);
   expected<unit> take_control(const addressing& to, byte_view payload, compat::host_type* host);
   void take_supervision(const addressing& to, byte_view payload, compat::host_type* host);

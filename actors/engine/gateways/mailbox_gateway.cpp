@@ -1,8 +1,8 @@
 // See mailbox_gateway.hpp.
 #include "hanse/actors/engine/gateways/mailbox_gateway.hpp"
 
+#include "hanse/actors/base/internal/turn_scope.hpp"
 #include "hanse/actors/caf_private/internal/awaited_responses.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/protocols/unicast/internal/ordered_session.hpp"
 
 namespace hanse::internal {
@@ -23,7 +23,7 @@ struct mailbox_marker {
   void reach() {
     is_reached = true;
     // A durable engine has a mailbox of its own, which takes nothing from other nodes during such a wait.
-    is_held = durable_engine::current() == nullptr && hold_action_while_awaiting(actor.lock());
+    is_held = current_turn() == nullptr && hold_action_while_awaiting(actor.lock());
   }
 
   caf::weak_actor_ptr actor;
@@ -46,7 +46,7 @@ void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool i
 
 /// A durable sender repeats its messages after its restart, and a plain actor would handle them twice.
 void mailbox_gateway::take_admitted(const arrival& a, compat::host_type* host) {
-  if (const auto result = numbers_.screen(a.in, a.to.header->position))
+  if (const auto result = requests.screen(a.in, a.to.header->position))
     request_tracker::confirm(a.as_request(), *result, host);
   else
     engine_gateway::take_admitted(a, host);
@@ -92,8 +92,10 @@ void mailbox_gateway::enqueue_unless_late(const caf::strong_actor_ptr& receiver,
   if (receiver->get()->enqueue(std::move(request), host)) queued->store(element);
 }
 
-/// A request that stays open, such as a long poll, must leave the window of its stream; see open_calls.hpp.
-void mailbox_gateway::note_enqueued(const caf::strong_actor_ptr& receiver, compat::host_type* host) {
+/// A request that stays open, such as a long poll, must leave the window of its stream; see callee_end.hpp.
+void mailbox_gateway::note_enqueued(const arrival& a, compat::host_type* host) {
+  const auto& receiver = a.to.receiver;
+  if (a.in.room) after_mailbox(receiver, [room = std::move(a.in.room)](bool) {}, host);
   const auto number = requests.take_due_marker();
   if (number == 0) return;
   auto done = [gateway = caf::weak_actor_ptr{ctrl()}, number](bool is_reached) {

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "hanse/actors/engine/gateways/engine_gateway.hpp"
-#include "hanse/actors/engine/gateways/sender_numbers.hpp"
 
 namespace hanse::internal {
 
@@ -20,18 +19,17 @@ public:
   std::size_t count_unhandled() override;
 
 private:
-  void close(compat::host_type* host) override { requests.abandon(host); }
+  void close(compat::host_type* host) override { requests.close(host); }
   void take_admitted(const arrival& a, compat::host_type* host) override;
   void take_call(const arrival& a, compat::host_type* host) override;
   void enqueue_unless_late(const caf::strong_actor_ptr& receiver, caf::mailbox_element_ptr request,
                            compat::host_type* host) override;
-  void note_enqueued(const caf::strong_actor_ptr& receiver, compat::host_type* host) override;
+  void note_enqueued(const arrival& a, compat::host_type* host) override;
   bool may_trust(std::size_t size_bytes) override;
   caf::message abilities(const call_header& probe) override;
 
   expected<unit> deliver_burst(const arrival& a, compat::host_type* host);
 
-  sender_numbers numbers_;                     ///< only the router's thread uses it
   std::atomic<std::size_t> bytes_on_trust_{0}; ///< since the last marker
 };
 

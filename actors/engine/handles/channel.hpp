@@ -3,9 +3,9 @@
 // A proxy turns what CAF enqueues into an `outgoing` message, and gives it to a channel. It does not know what the
 // channel does with it. There are three kinds, each in a folder of its own:
 //
-//   posts/     Each message becomes a post, which the router delivers by its options. This is the default.
-//   sessions/  All messages to a node share one ordered session. This is what hanse::remoting uses.
-//   turns/     Messages wait for the commit of the durable turn that has sent them.
+//   posts/      Each message becomes a post, which the router delivers by its options. This is the default.
+//   sessions/   All messages to a node share one ordered session. This is what hanse::remoting uses.
+//   ../durable  Messages wait for the commit of the durable turn that has sent them.
 //
 // Every channel keeps these rules:
 //
@@ -13,7 +13,7 @@
 // - A message with a `request` or a `done` gets exactly one outcome, unless the turn that has sent it is undone.
 // - A channel holds none of its locks while it calls the proxy, because the proxy may send again.
 //
-// gateways/reply_channel.hpp is the counterpart, through which a gateway answers.
+// port/reply_channel.hpp is the counterpart, through which a gateway answers.
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"

@@ -1,12 +1,12 @@
 // See handle_table.hpp.
 #include "hanse/actors/engine/handles/handle_table.hpp"
 
+#include "hanse/actors/base/internal/sinks.hpp"
 #include "hanse/actors/caf_private/internal/hidden_fields.hpp"
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/transport/router/router_scope.hpp"
 #include "hanse/transport/router/watch_table.hpp"
 
@@ -117,7 +117,7 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
     if (address.ref && address.at == services_->self) own = actor_of(address.ref);
     if (is_plain && !address.ref) own = core->local(address.at);
     // What a durable engine sends or answers must wait for its commit, so it never takes the direct way.
-    if (own && !core->durable->find(source) && !core->durable->find(address.at)) {
+    if (own && !core->is_durable(source) && !core->is_durable(address.at)) {
       if (!use.second && !(interface && has_other_ids(own, interface->handlers))) {
         services_->has_direct_handles = true;
         return own;
@@ -377,14 +377,14 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
   if (is_charged) as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
   has_new_proxies_ = rules_.sweeps_early;
-  context_.plan_sweep(rules_.sweeps_early ? 0 : handle_sweep_ms);
+  context_.plan_sweep(rules_.sweeps_early ? 0 : call_port::sweep_delay_ms);
   return handle;
 }
 
 /// A durable engine would store its reliable messages, and repeat them for days. So its handles keep their own rules.
 bool handle_table::is_durable(const identity& source) const {
   const auto core = core_.lock();
-  return !core || core->durable->find(source);
+  return !core || core->is_durable(source);
 }
 
 void handle_table::begin_holding(const actor_address& address, entry& e, references_by_node& holds) {
@@ -712,7 +712,7 @@ handle_table::sweep_result handle_table::sweep(time_ms now, time_ms lag_ms) {
     calls_pruned_ms_ = now;
     std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
   }
-  const auto pause_ms = std::exchange(has_new_proxies_, false) ? second_sweep_ms : handle_sweep_ms;
+  const auto pause_ms = std::exchange(has_new_proxies_, false) ? second_sweep_ms : call_port::sweep_delay_ms;
   if (!remotes_.empty() || !references_.empty() || !pins_.empty() || !named_.empty() || !watches_.empty())
     context_.plan_sweep(pause_ms);
   return swept;

@@ -1,21 +1,15 @@
 // See proxy_context.hpp.
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 
+#include "hanse/actors/base/internal/turn_scope.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
 
 namespace hanse::internal {
 
-proxy_context::proxy_context(node_core& core, handle_rules rules)
-    : system(core.system), services(core.services), posts(core.posts), handles(*this, core, rules),
-      pieces(services->capacity().piece_bytes) {}
+proxy_context::proxy_context(node_core& core, handle_rules rules) : call_port(core), handles(*this, core, rules) {}
 
 channel& proxy_context::channel_for(const remote_actor& proxy) const {
-  return durable_engine::current() ? *turns : proxy.own_channel();
-}
-
-void proxy_context::plan_sweep(time_ms delay_ms) {
-  if (!handles.is_closed() && !is_sweep_planned_.exchange(true)) services->tick_later(service, delay_ms);
+  return current_turn() ? *turns : proxy.own_channel();
 }
 
 void proxy_context::note_congestion(time_ms at_ms) {
@@ -43,12 +37,8 @@ void proxy_context::sweep() {
 
 void proxy_context::close() {
   if (channels) channels->close();
+  is_closed_ = true;
   handles.close();
-}
-
-void proxy_context::warn(std::string_view event, const identity& other, const std::string& reason) const {
-  if (handles.is_closed()) return;
-  services->log(log_level::warning, event, {{"peer", to_short_string(other)}, {"reason", reason}});
 }
 
 } // namespace hanse::internal

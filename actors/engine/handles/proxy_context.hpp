@@ -2,18 +2,13 @@
 // handle for longer than its node runs.
 #pragma once
 
-#include "hanse/actors/base/internal/pieces.hpp"
-#include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/engine/handles/dial_notes.hpp"
 #include "hanse/actors/engine/handles/handle_table.hpp"
 #include "hanse/actors/engine/handles/outcome_notes.hpp"
 #include "hanse/actors/engine/handles/remote_streams.hpp"
+#include "hanse/actors/port/call_port.hpp"
 
 namespace hanse::internal {
-
-/// How often the node looks for proxies that nobody uses, and for senders that a handler has kept. Longer: the monitor
-/// of a sender fires later.
-inline constexpr time_ms handle_sweep_ms = 1000;
 
 /// A congested link reports more often than this, so a longer gap ends a congestion.
 inline constexpr time_ms congestion_gap_ms = 10'000;
@@ -22,7 +17,7 @@ inline constexpr time_ms congestion_gap_ms = 10'000;
 inline constexpr time_ms congestion_lag_max_ms = 1'200'000;
 
 /// Thread-safe. It has no lock, because each of its tables has one.
-class proxy_context : public std::enable_shared_from_this<proxy_context> {
+class proxy_context : public call_port, public std::enable_shared_from_this<proxy_context> {
 public:
   proxy_context(node_core& core, handle_rules rules);
 
@@ -30,11 +25,7 @@ public:
   /// thread runs a durable turn: a turn takes all that its handler sends, through whichever handle.
   channel& channel_for(const remote_actor& proxy) const;
 
-  piece_outlet outlet() const { return {system, services, posts}; }
-
-  /// Lets `service` call `sweep` soon. A node without handles has no timer.
-  void plan_sweep(time_ms delay_ms = handle_sweep_ms);
-  void sweep();
+  void sweep(); ///< see call_port::plan_sweep
 
   /// A link was congested at that time. References get more time while that lasts. For the router's thread.
   void note_congestion(time_ms at_ms);
@@ -42,15 +33,7 @@ public:
   /// Ends all proxies and lets go of all local actors. Idempotent.
   void close();
 
-  /// Logs that a message of a program had no effect.
-  void warn(std::string_view event, const identity& other, const std::string& reason) const;
-
-  caf::actor_system& system;
-  const services_ptr services;
-  const std::shared_ptr<post_queue> posts;
-
   handle_table handles;
-  piece_store pieces;
   remote_streams streams;
   outcome_notes outcomes;
   dial_notes dials;
@@ -58,15 +41,10 @@ public:
   // `start_handles` sets these before the first proxy exists.
   std::unique_ptr<channel_factory> channels;
   std::unique_ptr<channel> turns;
-  caf::weak_actor_ptr service; ///< gets a tick_atom when `sweep` is due
-
-  /// The node stops, and only finishes the transfers that still flow. It takes no new messages of actors.
-  std::atomic<bool> is_draining{false};
 
 private:
   time_ms congested_since_ms_ = 0, congested_until_ms_ = 0; ///< only the router's thread uses these two
   std::atomic<time_ms> lag_ms_{0}, lag_until_ms_{0};        ///< the longest recent congestion, and how long it counts
-  std::atomic<bool> is_sweep_planned_{false};
 };
 
 } // namespace hanse::internal

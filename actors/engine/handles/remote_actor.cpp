@@ -8,6 +8,7 @@
 #include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/actors/engine/handles/message_scope.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
+#include "hanse/protocols/routing/caller_end.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <caf/system_messages.hpp>
@@ -90,11 +91,12 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
 }
 
 bool remote_actor::send(outgoing&& message, compat::host_type* host) {
-  if (options.idempotency_key != 0 && message.request && refuses_key_) {
-    const error why{errc::bad_config, "an idempotency key needs a caller that is the same after a restart; give the "
-                                      "calling engine a `key`, or the calling node a `data_dir` or a `key`"};
-    fail(std::move(message), to_caf(why), host);
-    return false;
+  if (options.idempotency_key != 0 && message.request) {
+    const auto* remedy = "give the calling engine a `key`, or the calling node a `data_dir` or a `key`";
+    if (const auto allowed = check_caller_with_key(!refuses_key_, remedy); !allowed) {
+      fail(std::move(message), to_caf(allowed.error()), host);
+      return false;
+    }
   }
   auto& through = context_->channel_for(*this);
   if (!context_->is_draining.load(std::memory_order_relaxed) || &through != channel_.get())
@@ -483,7 +485,7 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
   piece_store::whole large;
   if (header.transfer) {
     HANSE_TRY(large, context_->pieces.take(header.transfer));
-    results = large.arguments;
+    results = large.body;
   }
   if (request.handler && !header.types) return decode_results(request.handler->results, results);
   HANSE_TRY(const auto types, types_named(header.types.value_or("")));

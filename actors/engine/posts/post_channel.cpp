@@ -79,9 +79,9 @@ bool post_channel::send(remote_actor& to, outgoing&& message, compat::host_type*
   }
   if (state_->holds_back && !message.overtakes) {
     std::unique_lock guard{state_->mutex};
-    if (const auto blocked = state_->held.find(queue_of(to, message)); blocked != state_->held.end()) {
-      if (blocked->second.waiting.size() < proxy_pending_max) {
-        blocked->second.waiting.push_back({to.handle(), this, std::move(message)});
+    if (auto* const waiting = state_->held.find(queue_of(to, message))) {
+      if (waiting->size() < proxy_pending_max) {
+        waiting->push_back({to.handle(), this, std::move(message)});
         return true;
       }
       guard.unlock();
@@ -206,12 +206,8 @@ void post_channel::send_large(remote_actor& to, outgoing message, const plan& ho
       how.header.transfer = *transfer;
       how.encoded_header = encode(how.header);
       post_whole(to, std::move(*held), how, {}, later);
-    } else if (transfer.code() == errc::unsupported_version || transfer.code() == errc::unsupported_protocol) {
-      const error why{errc::too_long, "the message has " + std::to_string(size) + " bytes, and this receiver takes " +
-                                          std::to_string(body_size_max) + "; send larger data as content"};
-      to.fail(std::move(*held), to_caf(why), later);
     } else {
-      to.fail(std::move(*held), to_caf(transfer.error()), later);
+      to.fail(std::move(*held), to_caf(error_of_pieces(transfer.error(), size)), later);
     }
     release(queue, later);
   };
@@ -237,7 +233,7 @@ caf::actor_id post_channel::hold_back(const remote_actor& to, const outgoing& bl
   const std::lock_guard guard{state_->mutex};
   state_->holds_back = true;
   const auto queue = queue_of(to, blocker);
-  ++state_->held[queue].blockers;
+  state_->held.block(queue);
   return queue;
 }
 
@@ -245,20 +241,11 @@ caf::actor_id post_channel::hold_back(const remote_actor& to, const outgoing& bl
 void post_channel::release(caf::actor_id queue, compat::host_type* host) {
   while (true) {
     std::unique_lock guard{state_->mutex};
-    auto& blocked = state_->held.at(queue);
-    if (blocked.blockers > 1) {
-      --blocked.blockers;
-      return;
-    }
-    if (blocked.waiting.empty()) {
-      state_->held.erase(queue);
-      state_->holds_back = !state_->held.empty();
-      return;
-    }
-    auto next = std::move(blocked.waiting.front());
-    blocked.waiting.pop_front();
+    auto next = state_->held.release(queue);
+    state_->holds_back = !state_->held.empty();
     guard.unlock();
-    next.through->transmit(*remote_actor::of(next.handle), std::move(next.message), host);
+    if (!next) return;
+    next->through->transmit(*remote_actor::of(next->handle), std::move(next->message), host);
   }
 }
 

@@ -3,17 +3,13 @@
 // Most messages go straight into the node's post_queue, where small one-way messages join a burst. A message is *held
 // back* only if it follows one that cannot leave yet:
 //
-// - A message above body_size_max waits until its arguments have arrived in pieces (base/internal/pieces.hpp).
+// - A message above body_size_max waits until its arguments have arrived in pieces (port/pieces.hpp).
 // - The first message that contains a reference waits until a probe has shown whether the receiver knows references.
 // - A message of a stream waits if the stream's unconfirmed messages would exceed the router's window.
-//
-// Invariant: a hold-back queue exists exactly as long as it has a blocker. The last blocker stays until the queue is
-// empty, so no other thread can overtake the messages in it.
 #pragma once
 
 #include "hanse/actors/engine/handles/remote_actor.hpp"
-
-#include <deque>
+#include "hanse/protocols/routing/caller_end.hpp"
 
 namespace hanse::internal {
 
@@ -28,16 +24,12 @@ public:
       post_channel* through = nullptr;
       outgoing message;
     };
-    struct held_messages {
-      std::deque<held_message> waiting;
-      std::size_t blockers = 0;
-    };
 
     std::atomic<reader> reads{reader::unknown};
     std::atomic<bool> has_asked_for_bursts{false}, takes_bursts{false}; ///< of reliable calls
     std::atomic<bool> holds_back{false};                                ///< saves the usual message a lock
     std::mutex mutex;                                                   ///< guards `held`
-    std::map<caf::actor_id, held_messages> held;                        ///< see `queue_of`
+    blocked_queues<caf::actor_id, held_message> held;                   ///< see `queue_of`
   };
 
   explicit post_channel(const remote_actor& proxy,

@@ -1,18 +1,9 @@
 // See post_replies.hpp.
 #include "hanse/actors/engine/posts/post_replies.hpp"
 
-#include "hanse/actors/engine/gateways/sender_numbers.hpp"
 #include "hanse/actors/engine/posts/post_factory.hpp"
 
 namespace hanse::internal {
-
-void post_replies::answer(post&& p, byte_view, compat::host_type* host) {
-  context_->posts->add(std::move(p), host);
-}
-
-void post_replies::confirm(const stream_ref& message, errc result, compat::host_type* host) {
-  context_->posts->add(handled{message, result}, host);
-}
 
 errc post_replies::result_of(const caf::error& of_handler) const {
   const auto code = from_caf(of_handler).code;

@@ -1,17 +1,16 @@
 // How a gateway answers the messages that the router has brought to a plain actor: with posts, at once.
 #pragma once
 
-#include "hanse/actors/engine/gateways/reply_channel.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
+#include "hanse/actors/port/reply_channel.hpp"
 
 namespace hanse::internal {
 
-class post_replies final : public reply_channel {
+class post_replies final : public direct_replies {
 public:
-  explicit post_replies(std::shared_ptr<proxy_context> context) : context_(std::move(context)) {}
+  explicit post_replies(std::shared_ptr<proxy_context> context)
+      : direct_replies(context->posts), context_(std::move(context)) {}
 
-  void answer(post&& p, byte_view homes, compat::host_type* host) override;
-  void confirm(const stream_ref& message, errc result, compat::host_type* host) override;
   errc result_of(const caf::error& of_handler) const override;
   void refuse(const inbound& in, const error& why, compat::host_type* host) override;
 

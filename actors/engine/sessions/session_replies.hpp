@@ -2,8 +2,8 @@
 // there before.
 #pragma once
 
-#include "hanse/actors/engine/gateways/reply_channel.hpp"
 #include "hanse/actors/engine/sessions/session.hpp"
+#include "hanse/actors/port/reply_channel.hpp"
 
 namespace hanse::internal {
 

@@ -434,6 +434,10 @@ void session_table::engine_restarted(const identity& engine, compat::host_type* 
   });
 }
 
+void session_table::engine_added(const engine_entry& engine) {
+  if (!engine.is_durable) resources->add_key(*engine.key);
+}
+
 void session_table::engine_removed(const identity& engine, compat::host_type* host) {
   tell_watchers(engine, [&](session& s) { report_end(s, engine, host); });
   leaving_.push_back(engine);

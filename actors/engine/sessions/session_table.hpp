@@ -6,18 +6,15 @@
 // both happen in the router's thread.
 #pragma once
 
+#include "hanse/actors/base/internal/router_extension.hpp"
 #include "hanse/actors/engine/sessions/own_system.hpp"
 #include "hanse/actors/engine/sessions/session_routes.hpp"
-
-namespace hanse {
-struct engine_gone;
-} // namespace hanse
 
 namespace hanse::internal {
 
 class proxy_context;
 
-class session_table {
+class session_table final : public router_extension {
 public:
   /// `factory` owns the table, and hears from it what concerns handles.
   session_table(session_factory& factory, proxy_context& context, const node_core& core, own_system own,
@@ -50,13 +47,14 @@ public:
 
   session_routes routes;
 
-  void attach(router& of_node); ///< it must exist until `close`
-  std::vector<post> take_posts(compat::host_type* host);
-  void lose(const std::vector<engine_gone>& ends, compat::host_type* host);
-  void engine_restarted(const identity& engine, compat::host_type* host);
-  void engine_removed(const identity& engine, compat::host_type* host);
-  bool is_busy(); ///< a stop would lose something
-  void close(compat::host_type* host);
+  void attach(router& of_node) override;
+  std::vector<post> take_posts(compat::host_type* host) override;
+  void lose(const std::vector<engine_gone>& ends, compat::host_type* host) override;
+  void engine_added(const engine_entry& engine) override;
+  void engine_restarted(const identity& engine, compat::host_type* host) override;
+  void engine_removed(const identity& engine, compat::host_type* host) override;
+  bool is_busy() override;
+  void close(compat::host_type* host) override;
 
   // --- for the service ---
 

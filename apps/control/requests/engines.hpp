@@ -81,6 +81,55 @@ struct engine_admits_request {
   };
 };
 
+struct engine_figures_request {
+  static constexpr request_info info{"engine_figures", audience::scripts,
+                                     "Reports the [figures](monitoring.md#the-figures-of-engines) of running engines."};
+  std::string engine = {};
+
+  void fields(field_list& f) { f("engine", engine, "by default, all that take calls"); }
+
+  struct reply {
+    struct handler {
+      std::string name = {};
+      std::uint64_t calls = 0, answered = 0, failed = 0, unhandled = 0, in_doubt = 0, latency_sum_us = 0;
+      std::vector<std::uint64_t> latencies = {};
+
+      void fields(field_list& f) {
+        f("name", name);
+        f("calls", calls);
+        f("answered", answered);
+        f("failed", failed);
+        f("unhandled", unhandled);
+        f("in_doubt", in_doubt);
+        f("latency_sum_us", latency_sum_us);
+        f("latencies", latencies, "the number of outcomes in each bucket");
+      }
+    };
+
+    struct of_engine : named_engine {
+      std::uint64_t mailbox = 0;
+      std::optional<std::uint64_t> outbox = {}, workflows = {};
+      std::vector<handler> handlers = {};
+
+      void fields(field_list& f) {
+        named_engine::fields(f);
+        f("mailbox", mailbox);
+        f("outbox", outbox, "of a durable engine");
+        f("workflows", workflows, "of a durable engine");
+        f("handlers", handlers);
+      }
+    };
+
+    std::vector<of_engine> engines = {};
+    std::vector<std::uint64_t> latency_bounds_us = {};
+
+    void fields(field_list& f) {
+      f("engines", engines);
+      f("latency_bounds_us", latency_bounds_us, "the upper bounds of all buckets but the last");
+    }
+  };
+};
+
 struct spawn_engine_request {
   static constexpr request_info info{
       "spawn_engine", audience::hanse,
@@ -548,10 +597,10 @@ struct engine_spread_request {
 };
 
 using engine_requests =
-    request_list<stored_engines_request, spawn_engine_request, stop_engine_request, resume_engine_request,
-                 rekey_engine_request, delete_engine_request, engine_keys_request, engine_get_request,
-                 engine_objects_request, engine_states_request, engine_set_states_request, engine_waiting_request,
-                 engine_object_request, engine_set_aside_request, engine_retry_request, engine_drop_request,
-                 engine_spread_request, engine_admits_request>;
+    request_list<stored_engines_request, engine_figures_request, spawn_engine_request, stop_engine_request,
+                 resume_engine_request, rekey_engine_request, delete_engine_request, engine_keys_request,
+                 engine_get_request, engine_objects_request, engine_states_request, engine_set_states_request,
+                 engine_waiting_request, engine_object_request, engine_set_aside_request, engine_retry_request,
+                 engine_drop_request, engine_spread_request, engine_admits_request>;
 
 } // namespace hanse::app

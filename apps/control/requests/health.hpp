@@ -75,6 +75,9 @@ struct counters_request {
   };
 };
 
+/// The gauge of the finding that a durable engine lacks its program. The node is then not ready.
+inline constexpr const char* absent_program_gauge = "hanse_engine_program_absent";
+
 /// The result of one of a node's health checks.
 struct node_finding {
   std::string about = {};

@@ -181,12 +181,12 @@ struct host_engine_request {
       "host_engine", audience::programs,
       "Creates [an engine that the program implements](clients.md#being-an-engine). The request lasts as long as the "
       "engine, and always ends with an error that says why."};
-  std::vector<std::string> protocols = {}, serves = {};
+  std::vector<std::string> protocols = {}, serves = {}, handlers = {};
   std::string name = {};
   std::optional<std::string> secret = {};
   bytes seed = {};
   std::optional<nlohmann::json> callers = {}, handler_callers = {}; ///< in the grammar of a configuration
-  bool msgpack = false, durable = false;
+  bool msgpack = false, durable = false, take_over = false, is_temporary = false;
   std::optional<std::uint64_t> store_quota_bytes = {};
 
   void fields(field_list& f) {
@@ -194,6 +194,9 @@ struct host_engine_request {
     f("name", name, "an engine with a name keeps its identity");
     f("secret", secret, "keeps other programs from taking the name");
     f("seed", seed, "32 secret bytes that decide the identity of an engine without a name");
+    f("temporary", is_temporary, "the program's next run will have another `seed`");
+    f("take_over", take_over, "[replaces the program](clients.md#taking-an-engine-over) that runs this engine");
+    f("handlers", handlers, "the names under which calls count in the engine's figures");
     f("serves", serves, "domains, by name or identity");
     f("callers", callers, "[who may call](../guide/access-control.md) the engine");
     f("handler_callers", handler_callers, "the same for single handlers");

@@ -407,11 +407,12 @@ struct event : program_event {
 
 struct end_of_turn : results_or_error {
   bool refuses_late = false, names_handler = false;
-  std::vector<std::string> object_handlers = {};
+  std::vector<std::string> handlers = {}, object_handlers = {};
 
   void fields(field_list& f) {
     results_or_error::fields(f);
     f("refuses_late", refuses_late);
+    f("handlers", handlers);
     f("object_handlers", object_handlers);
     f("names_handler", names_handler);
   }
@@ -475,9 +476,18 @@ struct answer : keyed_step, numbered_step, results_or_error {
   }
 };
 
+struct durable_call : addressed_message {
+  bool is_safe_to_repeat = false;
+
+  void fields(field_list& f) {
+    addressed_message::fields(f);
+    f("safe_to_repeat", is_safe_to_repeat);
+  }
+};
+
 struct ask {
   static constexpr const char* kind = "ask";
-  std::vector<addressed_message> questions = {};
+  std::vector<durable_call> questions = {};
   std::optional<std::uint64_t> enough = {}, timeout_ms = {};
   std::string handler = {};
   bytes msgpack = {};

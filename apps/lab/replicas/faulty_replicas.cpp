@@ -1,9 +1,9 @@
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/replicas/handler_name.hpp"
 #include "hanse/lab/replicas/internal/attack_hits.hpp"

@@ -1,9 +1,9 @@
 #include "hanse/lab/simulation/picture_recorder.hpp"
 
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine/bodies/handler_lookup.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/domains/domain_node.hpp"
 #include "hanse/lab/simulation/carried_work.hpp"
 #include "hanse/lab/workload/internal/bodies.hpp"

@@ -2,9 +2,9 @@
 
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/base/post_queue.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/world/disk.hpp"
 #include "hanse/lab/world/processor.hpp"

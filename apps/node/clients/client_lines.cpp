@@ -1,11 +1,11 @@
 #include "hanse/node/clients/client_lines.hpp"
+#include "hanse/actors/operation.hpp"
 
-#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
-#include "hanse/actors/topics/event_content.hpp"
 #include "hanse/control/control_backend.hpp"
 #include "hanse/control/spans.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
+#include "hanse/node/clients/program_engine.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/own_messages.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
@@ -75,6 +75,15 @@ void count_answers(std::vector<answer>& answers, socket_memory& memory) {
 
 byte_view arguments_for_program(const envelope& call) {
   return arguments_of(request_to_sign(call).value_or(call.body.view()));
+}
+
+std::string_view handler_of(const envelope& call, const handler_names& declared) {
+  if (call.protocol.name.starts_with("hanse.")) return {}; // it asks for the engine's description
+  const auto arguments = arguments_for_program(call);
+  msgpack_reader in{arguments, arguments.size()};
+  const bool has_name = in.array(arguments.size()) > 0 && in.peek() == token_kind::text;
+  const auto known = has_name ? declared.find(in.text(arguments.size())) : declared.end();
+  return known == declared.end() ? other_handler : *known;
 }
 
 expected<given_body> body_for_program(byte_view body, bool as_msgpack) {

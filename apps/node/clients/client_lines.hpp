@@ -1,8 +1,8 @@
-// What the two kinds of engines in programs share: runtime_clients.cpp has the plain one, runtime_durable_clients.cpp
+// What the two kinds of engines in programs share: plain_programs.cpp has the plain one, runtime_durable_clients.cpp
 // the durable one.
 #pragma once
 
-#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/programs.hpp"
 #include "hanse/control/socket_memory.hpp"
 
@@ -10,7 +10,7 @@
 
 namespace hanse::app {
 
-/// Between checks for a stopped engine and for expired calls.
+/// Between checks for a stopped engine and for a successor.
 inline constexpr std::chrono::seconds client_poll_interval{1};
 
 /// Guards a program's engine between the thread of its request and that of its actor. In a simulation it locks nothing,
@@ -38,12 +38,12 @@ auto spawn_for_program(caf::actor_system& system, Behave behave) {
 
 /// Stops such an actor, and waits for its end.
 template <class Handle>
-void stop_and_await(const node_core& core, const Handle& actor) {
+void stop_and_await(const node& host, const Handle& actor, const caf::error& reason = {}) {
   const auto has_ended = std::make_shared<std::atomic<bool>>(false);
   compat::on_termination(actor, [has_ended](const caf::error&) { *has_ended = true; });
-  caf::scoped_actor self{core.system};
-  compat::send(self.ptr(), actor, stop_atom_v, caf::error{});
-  if (!core.services->run_actors([has_ended] { return has_ended->load(); })) self->wait_for(actor);
+  caf::scoped_actor self{host.system()};
+  compat::send(self.ptr(), actor, stop_atom_v, reason);
+  if (!host.services().run_actors([has_ended] { return has_ended->load(); })) self->wait_for(actor);
 }
 
 /// Reads what a program has written. An unknown key is refused, so that a misspelt one is not ignored.

@@ -1,70 +1,52 @@
 // See object_steps.hpp.
 #include "hanse/node/clients/object_steps.hpp"
 
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/node/clients/client_lines.hpp"
 #include "hanse/node/commands/json_body.hpp"
-#include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 namespace hanse::app {
 
-namespace {
+using internal::turn_machine;
 
-expected<unit> with_objects(durable_engine& engine,
-                            const std::function<expected<unit>(internal::turn_objects&)>& work) {
-  return internal::with_machine(engine, [&work](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* objects, machine.objects());
-    return work(*objects);
-  });
-}
-
-} // namespace
-
-expected<std::vector<value_read>> take_object_step(durable_engine& engine, steps::open_object step) {
+expected<std::vector<value_read>> take_object_step(turn_machine& turn, steps::open_object step) {
+  HANSE_CHECK(turn.objects());
+  HANSE_TRY(auto state, turn.moves().open(step.key));
   std::vector<value_read> values;
-  HANSE_CHECK(internal::with_machine(engine, [&](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_CHECK(machine.objects());
-    HANSE_TRY(auto state, machine.moves().open(step.key));
-    if (state) values.push_back({.msgpack = *std::move(state)});
-    return ok();
-  }));
+  if (state) values.push_back({.msgpack = *std::move(state)});
   return values;
 }
 
-expected<std::vector<promise_read>> take_object_step(durable_engine& engine, steps::promise) {
-  std::vector<promise_read> values(1);
-  HANSE_CHECK(internal::with_machine(engine, [&](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* objects, machine.objects());
-    if (const auto* message = machine.message(); message && request_to_sign(*message))
-      return error{errc::permission_denied, "an answer that the caller wants signed cannot be given later"};
-    HANSE_TRY(values.front().number, objects->promise());
-    return ok();
-  }));
-  return values;
+expected<std::vector<promise_read>> take_object_step(turn_machine& turn, steps::promise) {
+  HANSE_TRY(auto* objects, turn.objects());
+  if (const auto* message = turn.message(); message && request_to_sign(*message))
+    return error{errc::permission_denied, "an answer that the caller wants signed cannot be given later"};
+  HANSE_TRY(const auto number, objects->promise());
+  return std::vector<promise_read>{{number}};
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::take_promise) {
-  HANSE_CHECK(take_object_step(engine, steps::promise{}));
+expected<unit> take_object_step(turn_machine& turn, steps::take_promise) {
+  HANSE_CHECK(take_object_step(turn, steps::promise{}));
   return ok();
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::close_object step) {
-  return with_objects(engine, [&](internal::turn_objects& objects) -> expected<unit> {
-    if (step.done) HANSE_CHECK(objects.done());
-    if (step.msgpack) HANSE_CHECK(check_values(*step.msgpack));
-    return objects.close(std::move(step.msgpack));
-  });
+expected<unit> take_object_step(turn_machine& turn, steps::close_object step) {
+  HANSE_TRY(auto* objects, turn.objects());
+  if (step.done) HANSE_CHECK(objects->done());
+  if (step.msgpack) HANSE_CHECK(check_values(*step.msgpack));
+  return objects->close(std::move(step.msgpack));
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::postpone step) {
-  return with_objects(engine, [&](internal::turn_objects& objects) { return objects.postpone(step.in_line); });
+expected<unit> take_object_step(turn_machine& turn, steps::postpone step) {
+  HANSE_TRY(auto* objects, turn.objects());
+  return objects->postpone(step.in_line);
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::hold_failed_objects) {
-  return with_objects(engine, [](internal::turn_objects& objects) { return objects.hold_failed(); });
+expected<unit> take_object_step(turn_machine& turn, steps::hold_failed_objects) {
+  HANSE_TRY(auto* objects, turn.objects());
+  return objects->hold_failed();
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::answer step) {
+expected<unit> take_object_step(turn_machine& turn, steps::answer step) {
   internal::question_outcome outcome;
   if (step.code) {
     outcome.fault = fault_in(step);
@@ -72,22 +54,22 @@ expected<unit> take_object_step(durable_engine& engine, steps::answer step) {
   } else {
     HANSE_TRY(outcome.results, body_of({.msgpack = std::move(step.msgpack)}));
   }
-  return with_objects(engine,
-                      [&](internal::turn_objects& objects) { return objects.answer(step.key, step.number, outcome); });
+  HANSE_TRY(auto* objects, turn.objects());
+  return objects->answer(step.key, step.number, outcome);
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::set_object_timer step) {
+expected<unit> take_object_step(turn_machine& turn, steps::set_object_timer step) {
   HANSE_CHECK(check_body(step.msgpack, body_size_max));
-  return with_objects(engine, [&](internal::turn_objects& objects) {
-    return objects.set_timer(step.name, step.delay_ms, step.handler, std::move(step.msgpack));
-  });
+  HANSE_TRY(auto* objects, turn.objects());
+  return objects->set_timer(step.name, step.delay_ms, step.handler, std::move(step.msgpack));
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::cancel_object_timer step) {
-  return with_objects(engine, [&](internal::turn_objects& objects) { return objects.cancel_timer(step.name); });
+expected<unit> take_object_step(turn_machine& turn, steps::cancel_object_timer step) {
+  HANSE_TRY(auto* objects, turn.objects());
+  return objects->cancel_timer(step.name);
 }
 
-expected<unit> take_object_step(durable_engine& engine, steps::ask step) {
+expected<unit> take_object_step(turn_machine& turn, steps::ask step) {
   HANSE_CHECK(check_body(step.msgpack, body_size_max));
   internal::conversation_plan plan{.handler = std::move(step.handler)};
   plan.arguments = std::move(step.msgpack);
@@ -100,9 +82,10 @@ expected<unit> take_object_step(durable_engine& engine, steps::ask step) {
                    "a durable call goes to the identity of an engine, and \"" + call.to + "\" is none"};
     HANSE_TRY(const auto asked, maker.make({}, call.to, call.protocol, {.msgpack = std::move(call.msgpack)}));
     const auto& m = asked.message;
-    plan.questions.push_back({m.destination, m.protocol, to_bytes(m.body.view())});
+    plan.questions.push_back({m.destination, m.protocol, to_bytes(m.body.view()), 0, call.is_safe_to_repeat});
   }
-  return with_objects(engine, [&](internal::turn_objects& objects) { return objects.ask(std::move(plan)); });
+  HANSE_TRY(auto* objects, turn.objects());
+  return objects->ask(std::move(plan));
 }
 
 fault_body fault_in(const steps::results_or_error& step) {
@@ -138,60 +121,18 @@ std::optional<keyed_call> keyed_call_in(byte_view arguments) {
   return in.good() ? std::optional{call} : std::nullopt;
 }
 
-std::optional<bytes> peek_at_object(durable_engine& engine, std::string_view key) {
-  std::optional<bytes> state;
-  static_cast<void>(internal::with_machine(engine, [&](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_CHECK(machine.objects());
-    HANSE_TRY(state, machine.moves().peek(key));
-    return ok();
-  }));
-  return state;
+void bring_object(turn_machine& turn, std::string_view key, message_turn& line) {
+  const auto objects = turn.objects();
+  if (auto state = objects ? turn.moves().peek(key) : objects.error()) line.state = *std::move(state);
+  if (const auto* message = turn.message(); !line.state || !message || request_to_sign(*message)) return;
+  if (const auto number = (*objects)->reserve_promise()) line.promise = *number;
 }
 
-std::optional<std::uint64_t> reserve_promise(durable_engine& engine) {
-  std::optional<std::uint64_t> number;
-  static_cast<void>(internal::with_machine(engine, [&number](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* objects, machine.objects());
-    if (const auto* message = machine.message(); !message || request_to_sign(*message)) return ok();
-    HANSE_TRY(number, objects->reserve_promise());
-    return ok();
-  }));
-  return number;
-}
-
-expected<unit> open_brought_object(durable_engine& engine, std::string_view key) {
-  return internal::with_machine(engine, [key](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_CHECK(machine.objects());
-    HANSE_TRY(const auto state, machine.moves().open(key));
-    if (!state) return error{errc::internal, "the object has changed since its turn began"};
-    return ok();
-  });
-}
-
-void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome) {
-  static_cast<void>(internal::with_machine(engine, [outcome](internal::turn_machine& machine) {
-    machine.set_outcome(outcome);
-    return ok();
-  }));
-}
-
-bool turn_has_header(durable_engine& engine) {
-  bool has_header = false;
-  static_cast<void>(internal::with_machine(engine, [&has_header](internal::turn_machine& machine) {
-    has_header = machine.message() && has_call_header(*machine.message());
-    return ok();
-  }));
-  return has_header;
-}
-
-object_turn_state object_state_of_turn(durable_engine& engine) {
-  object_turn_state state;
-  static_cast<void>(internal::with_machine(engine, [&state](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(const auto* objects, machine.objects());
-    state = {objects->has_turn(), objects->keeps_message()};
-    return ok();
-  }));
-  return state;
+expected<unit> open_brought_object(turn_machine& turn, std::string_view key) {
+  HANSE_CHECK(turn.objects());
+  HANSE_TRY(const auto state, turn.moves().open(key));
+  if (!state) return error{errc::internal, "the object has changed since its turn began"};
+  return ok();
 }
 
 } // namespace hanse::app

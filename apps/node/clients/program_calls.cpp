@@ -1,122 +1,84 @@
 // See program_calls.hpp.
 #include "hanse/node/clients/program_calls.hpp"
 
-#include "hanse/actors/base/post_queue.hpp"
-#include "hanse/actors/caf_private/held_host.hpp"
-#include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/node/clients/client_lines.hpp"
-#include "hanse/node/clients/large_messages.hpp"
 
 namespace hanse::app {
 
-/// Locks the calls for one input, and then gives the router what that has caused.
-class program_calls::step {
-public:
-  explicit step(program_calls& calls) : calls_(calls), guard_(calls.mutex_) {}
-  step(const step&) = delete;
-  step& operator=(const step&) = delete;
+using internal::open_request;
 
-  ~step() {
-    guard_.unlock();
-    held_host host{calls_.system_, nullptr};
-    for (const auto& in : pieces) take_piece(*calls_.proxies_, calls_.id_, in);
-    for (auto& p : posts) calls_.posts_->add(std::move(p), &host);
-    for (auto& [call, body] : large_answers)
-      internal::answer_in_pieces(
-          calls_.proxies_->outlet(), calls_.id_, call.message,
-          call.has_header ? std::optional{call_header{}} : std::nullopt, std::move(body),
-          [queue = calls_.posts_](post p, compat::host_type* later) { queue->add(std::move(p), later); });
-    for (const auto& result : results) calls_.posts_->add(result, &host);
-  }
-
-  /// The caller of a request gets an error in the answer, and not in the result.
-  void finish(program_call call, errc result) {
-    if (call.delivery) results.push_back({*call.delivery, call.is_request() ? errc::none : result});
-    std::ranges::move(call.credits, std::back_inserter(credits_));
-  }
-
-  std::vector<inbound> pieces;
-  std::vector<post> posts;
-  std::vector<std::pair<program_call, bytes>> large_answers;
-  std::vector<handled> results;
-
-private:
-  program_calls& calls_;
-  std::unique_lock<std::mutex> guard_;
-  std::vector<credit_ptr> credits_; ///< return only after the answers, because a stopping node waits for them
-};
-
-program_calls::program_calls(const node_core& core, const key_pair& key, bool as_msgpack,
-                             std::shared_ptr<const engine_access> access)
-    : system_(core.system), proxies_(core.proxies), services_(core.services), posts_(core.posts), key_(key),
-      id_(key.identity()), as_msgpack_(as_msgpack), access_(std::move(access)), open_(services_->capacity()),
-      origins_(core) {}
+void program_calls::attach(handler_names handlers, std::function<void()> wake) {
+  const std::lock_guard guard{mutex_};
+  program_ = {};
+  program_.handlers = std::move(handlers);
+  program_.wake = std::move(wake);
+  program_.origins.emplace(host_);
+}
 
 // --- to the program ---
 
-bool program_calls::add(std::vector<inbound> messages) {
-  step s{*this};
+void program_calls::add(std::vector<inbound> messages) {
+  program_port::batch batch{*port_};
+  const std::lock_guard guard{mutex_};
   const bool was_empty = waiting_.empty();
   for (auto& burst : messages) {
     if (burst.count == 1)
-      add_call(s, std::move(burst));
+      add_call(std::move(burst), batch);
     else
-      for (auto& in : singles_of(std::move(burst))) add_call(s, std::move(in));
+      for (auto& in : singles_of(std::move(burst))) add_call(std::move(in), batch);
   }
-  return was_empty && !waiting_.empty();
+  if (was_empty && !waiting_.empty()) program_.wake();
 }
 
-expected<std::shared_ptr<void>> program_calls::join(inbound& in, const call_header& header) const {
-  HANSE_TRY(auto room, join_pieces(*proxies_, in.message, header));
-  HANSE_CHECK(check_joined(*proxies_, access_, in));
-  return room;
-}
-
-void program_calls::add_call(step& s, inbound in) {
-  auto read = internal::read_call(in.message.body.view());
-  const auto header = read ? std::move(read->header) : call_header{};
-  if (header.kind == call_kind::piece && as_msgpack_) return s.pieces.push_back(std::move(in));
-  auto room = header.kind == call_kind::piece
-                  ? error{errc::unsupported_version, "a program takes large messages only in MessagePack"}
-              : header.transfer ? join(in, header)
-                                : expected<std::shared_ptr<void>>{nullptr};
-  if (const auto result = numbers_.screen(in, header.position)) return s.results.push_back({*in.delivery, *result});
+void program_calls::add_call(inbound in, compat::host_type* host) {
+  auto& calls = port_->calls;
+  const auto read = internal::read_call(in.message.body.view());
+  const auto header = read ? read->header : call_header{};
+  if (const auto result = calls.screen(in, header.position))
+    return calls.confirm(port_->request_of(in, {}), *result, host);
   const bool has_header = read && read->has_header;
-  if (has_header) in.message.body = in.message.body.slice(split_call(in.message.body.view()).arguments);
+  if (has_header) in.message.body = in.message.body.slice(read->arguments);
+  const auto refusal = header.transfer ? internal::pieces_gone()
+                       : has_ended_    ? error{errc::engine_down, "the engine's program has ended"}
+                                       : error{};
+  const auto handler = handler_of(in.message, program_.handlers);
   if (in.message.kind != message_kind::ask && !in.delivery) {
-    if (!room)
-      proxies_->warn("message_refused", in.message.source, to_string(room.error()));
-    else if (!has_ended_)
-      waiting_.push_back({.in = std::move(in), .room = *std::move(room)});
+    if (!handler.empty()) calls.figures->of(handler).count_call();
+    if (header.transfer) port_->warn_of_refusal(in.message.source, refusal);
+    if (refusal == errc::none) waiting_.push_back({std::move(in)});
     return;
   }
-  program_call call{{in.message, {std::move(in.credit)}, in.delivery, in.peer, in.message.body.size(), in.deadline_ms},
-                    in.needs_outcome};
-  call.has_header = has_header;
-  if (!request_to_sign(call.message)) call.message.body = {};
-  if (!room) return fail(s, std::move(call), fault_of(room.error()));
-  if (has_ended_) return fail(s, std::move(call), fault_of({errc::engine_down, "the engine's program has ended"}));
-  call.is_charged = !call.delivery; // streams limit the reliable messages
-  if (call.is_charged && !open_shares_.take(call.node, 1, services_->capacity().nodes->is_established(call.node))) {
-    if (const auto& credit = call.credits.front()) credit->add_cost(1); // see backlog_table::charge
-    return fail(s, std::move(call),
-                fault_of({errc::queue_full, "the engine has too many calls of this node to answer"}));
+  auto r = port_->request_of(in, handler);
+  r.credits = {std::move(in.credit)};
+  r.has_header = has_header;
+  if (request_to_sign(in.message)) r.message.body = in.message.body;
+  const auto refuse = [&](const error& why) {
+    calls.count(r, request_outcome::unhandled);
+    calls.fail(r, fault_of(why), host);
+  };
+  if (refusal != errc::none) return refuse(refusal);
+  // Streams limit the reliable messages.
+  if (!r.delivery && !open_shares_.take(r.node, 1, port_->services().account_of(r.node).established)) {
+    r.charge_for_lateness();
+    return refuse({errc::queue_full, "the engine has too many calls of this node to answer"});
   }
-  const auto checkpoint = open_.open(++last_id_, std::move(call), services_->now_ms());
-  if (checkpoint != 0) checkpoints_.emplace_back(last_id_, checkpoint);
-  waiting_.push_back({std::move(in), last_id_, checkpoint != 0, *std::move(room)});
+  const auto id = calls.open(std::move(r));
+  const auto checkpoint = calls.take_due_marker();
+  if (checkpoint != 0) checkpoints_.emplace_back(id, checkpoint);
+  waiting_.push_back({std::move(in), id, checkpoint != 0});
 }
 
 std::vector<call_for_program> program_calls::next_line() {
-  step s{*this};
+  const std::lock_guard guard{mutex_};
   std::vector<call_for_program> calls;
+  if (program_.is_held) return calls;
   for (std::size_t size = 0; !waiting_.empty() && size <= client_line_bytes; waiting_.pop_front()) {
-    auto& [in, id, is_marked, room] = waiting_.front();
+    auto& [in, id, is_marked] = waiting_.front();
     const auto& m = in.message;
-    auto* call = id != 0 ? open_.find(id) : nullptr;
     auto arguments = body_for_program(arguments_for_program(m), as_msgpack_);
     if (!arguments) {
-      if (auto refused = close(id)) fail(s, *std::move(refused), fault_of(arguments.error()));
+      if (const auto r = close(id, request_outcome::unhandled))
+        port_->calls.fail(*r, fault_of(arguments.error()), nullptr);
       continue;
     }
     if (std::exchange(last_caller_, m.source) != m.source || last_caller_text_.empty())
@@ -124,106 +86,110 @@ std::vector<call_for_program> program_calls::next_line() {
     call_for_program item{.from = last_caller_text_,
                           .protocol = to_string(m.protocol),
                           .arguments = *std::move(arguments),
-                          .deadline = deadline_of(in, *services_),
+                          .deadline = deadline_of(in, port_->services()),
                           .traceparent = traceparent_of(m)};
-    item.origin = origins_.news_of(m.source, in.peer);
-    if (id != 0) item.id = id;
+    item.origin = program_.origins->news_of(m.source, in.peer);
+    if (id != 0) item.id = last_written_ = id;
     if (is_marked) item.mark = true;
-    if (call) call->is_written = true;
-    if (id == 0) ++one_way_calls_;
-    if (id == 0 && room) in.credit = make_credit([credit = in.credit, kept = room](std::uint32_t) {});
-    if (id == 0 && reports_begun_) unbegun_.push_back(std::move(in.credit));
+    if (id == 0) ++program_.one_way_calls;
+    if (id == 0 && in.room) in.credit = make_credit([credit = in.credit, kept = in.room](std::uint32_t) {});
+    if (id == 0 && program_.reports_begun) program_.unbegun.push_back(std::move(in.credit));
     size += m.body.size() + internal::message_overhead_bytes;
     calls.push_back(std::move(item));
   }
+  if (!waiting_.empty()) program_.wake();
   return calls;
-}
-
-bool program_calls::has_waiting() {
-  const std::lock_guard guard{mutex_};
-  return !waiting_.empty();
 }
 
 // --- from the program ---
 
 void program_calls::take(line_of_program& line) {
-  step s{*this};
+  program_port::batch batch{*port_};
+  const std::lock_guard guard{mutex_};
   if (line.begun) take_begun(*line.begun);
-  for (auto& item : line.answers) take_answer(s, item);
-  if (line.started) take_started(s, *line.started);
+  for (auto& item : line.answers) take_answer(item, batch);
+  if (line.started) take_started(*line.started);
 }
 
 void program_calls::take_begun(std::uint64_t count) {
-  reports_begun_ = true;
-  while (unbegun_.size() > one_way_calls_ - std::min(count, one_way_calls_)) unbegun_.pop_front();
+  program_.reports_begun = true;
+  const auto unbegun = program_.one_way_calls - std::min(count, program_.one_way_calls);
+  while (program_.unbegun.size() > unbegun) program_.unbegun.pop_front();
 }
 
-void program_calls::take_started(step& s, std::uint64_t id) {
+void program_calls::take_started(std::uint64_t id) {
   for (; !checkpoints_.empty() && checkpoints_.front().first <= id; checkpoints_.pop_front())
-    std::ranges::move(open_.reach(checkpoints_.front().second), std::back_inserter(s.results));
+    port_->calls.reach(checkpoints_.front().second);
 }
 
-void program_calls::take_answer(step& s, answer_of_program& item) {
+void program_calls::take_answer(answer_of_program& item, compat::host_type* host) {
   auto fault = item.error ? std::optional{fault_of_program(*item.error)} : std::nullopt;
-  auto call = close(item.id);
-  take_started(s, item.id); // for a program that does not report checkpoints (a call's "mark")
-  if (!call) return;
-  if (fault && fault->code == errc::expired && fault->outcome != request_outcome::failed && call->credits.front())
-    call->credits.front()->add_cost(1); // it came late; see backlog_table::charge
-  if (fault && !call->is_request()) fault->code = internal::result_of_handler(fault->code);
-  auto body = fault ? bytes{} : answer_body(key_, call->message, std::move(item.results));
-  if (!body) fault = call->needs_outcome ? internal::lost_answer(body.error()) : fault_of(body.error());
+  const auto r = close(item.id, fault ? outcome_of(*fault) : request_outcome::answered);
+  take_started(item.id); // for a program that does not report checkpoints (a call's "mark")
+  if (!r) return;
+  if (fault && fault->code == errc::expired && fault->outcome != request_outcome::failed) r->charge_for_lateness();
+  if (fault && !r->is_request()) fault->code = internal::result_of_handler(fault->code);
+  auto body = fault ? bytes{} : answer_body(port_->key, r->message, std::move(item.results));
+  if (!body) fault = r->needs_outcome ? internal::lost_answer(body.error()) : fault_of(body.error());
   if (!body || (fault && item.error->is_handled.value_or(false))) { // the handler has returned what cannot be sent
-    if (body && call->needs_outcome) fault = fault_of({errc::in_doubt, fault->detail});
+    if (body && r->needs_outcome) fault = fault_of({errc::in_doubt, fault->detail});
     fault->outcome = request_outcome::in_doubt;
   }
-  if (fault) return fail(s, *std::move(call), *fault);
-  if (call->is_request() && body->size() > body_size_max)
-    s.large_answers.emplace_back(*call, *std::move(body));
-  else if (call->is_request())
-    s.posts.push_back(internal::answer_post(id_, call->message, shared_bytes{*std::move(body)}));
-  s.finish(*std::move(call), errc::none);
+  if (fault) return port_->calls.fail(*r, *fault, host);
+  if (r->is_request()) port_->calls.answer(*r, {}, *std::move(body), host);
+  port_->calls.confirm(*r, errc::none, host);
 }
 
 // --- the end of a call ---
 
 /// Returns none if the call has expired, or was never made.
-std::optional<program_calls::program_call> program_calls::close(std::uint64_t id) {
-  auto call = open_.take(id);
-  if (call && call->is_charged) open_shares_.give_back(call->node);
-  return call && !call->is_given_up ? std::move(call) : std::nullopt;
+std::optional<open_request> program_calls::close(std::uint64_t id, request_outcome outcome) {
+  auto r = port_->calls.take(id, outcome);
+  if (r) give_back_share(*r);
+  return r && !r->is_given_up ? std::move(r) : std::nullopt;
 }
 
-void program_calls::fail(step& s, program_call call, const fault_body& fault) const {
-  if (call.is_request()) s.posts.push_back(internal::fault_post(id_, call.message, fault));
-  // If the engine is removed already, its node sends an unreliable answer in its place.
-  if (call.has_left_stream && has_ended_) s.posts.back().reliable = false;
-  s.finish(std::move(call), fault.code);
+void program_calls::give_back_share(const open_request& r) {
+  if (!r.delivery && !r.has_left_stream) open_shares_.give_back(r.node);
 }
 
-void program_calls::tick() {
-  step s{*this};
-  const auto now = services_->now_ms();
-  if (now < next_tick_ms_) return;
-  next_tick_ms_ = now + static_cast<time_ms>(std::chrono::milliseconds{client_poll_interval}.count()) / 2;
-  auto [notices, expired] = open_.tick(id_, true, now);
-  s.posts = std::move(notices);
-  for (auto& call : expired) fail(s, std::move(call), open_.too_late());
+std::size_t program_calls::hold() {
+  const std::lock_guard guard{mutex_};
+  program_.is_held = true;
+  const auto unwritten =
+      static_cast<std::size_t>(std::ranges::count_if(waiting_, [](const auto& c) { return c.id != 0; }));
+  const auto open = port_->calls.size();
+  return open - std::min(open, unwritten) + program_.unbegun.size();
+}
+
+void program_calls::abandon_up_to(std::uint64_t last) {
+  const error down{errc::engine_down, "the engine's program has disconnected"};
+  const error doubt{errc::in_doubt, down.detail + "; it may have handled the request"};
+  for (auto& [id, r] : port_->calls.abandon([last](std::uint64_t number, const auto&) { return number <= last; })) {
+    give_back_share(r);
+    if (r.is_given_up) continue;
+    const bool is_written = id <= last_written_;
+    auto fault = fault_of(is_written && r.needs_outcome ? doubt : down);
+    if (is_written) fault.outcome = request_outcome::in_doubt;
+    // If the engine is removed already, its node sends an unreliable answer in its place.
+    if (r.has_left_stream && has_ended_) r.message.stream.reset();
+    port_->calls.fail(r, fault, nullptr);
+  }
+  program_.unbegun.clear();
+}
+
+void program_calls::detach() {
+  const std::lock_guard guard{mutex_};
+  program_.is_held = true;
+  abandon_up_to(last_written_);
 }
 
 void program_calls::end() {
-  step s{*this};
+  const std::lock_guard guard{mutex_};
   has_ended_ = true;
-  const error down{errc::engine_down, "the engine's program has disconnected"};
-  const error doubt{errc::in_doubt, down.detail + "; it may have handled the request"};
-  for (auto& call : open_.take_if([](const program_call&) { return true; })) {
-    auto fault = fault_of(call.is_written && call.needs_outcome ? doubt : down);
-    if (call.is_written) fault.outcome = request_outcome::in_doubt;
-    fail(s, std::move(call), fault);
-  }
-  open_ = internal::open_calls<program_call>{services_->capacity()};
+  abandon_up_to(UINT64_MAX);
   waiting_.clear();
-  unbegun_.clear();
+  program_.wake();
 }
 
 } // namespace hanse::app

@@ -2,11 +2,8 @@
 // the engine is working. docs/reference/clients.md describes the lines.
 #pragma once
 
-#include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/engine/gateways/sender_numbers.hpp"
-#include "hanse/control/requests/programs.hpp"
+#include "hanse/node/clients/program_engine.hpp"
 #include "hanse/node/commands/origin_teller.hpp"
-#include "hanse/protocols/routing/open_calls.hpp"
 
 #include <deque>
 
@@ -16,75 +13,71 @@ inline constexpr std::size_t client_calls_max = 4096;        ///< unanswered cal
 inline constexpr std::size_t client_own_calls_max = 65'536;  ///< unanswered calls of the program
 inline constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
 
-/// Thread-safe. No function waits for the program, so the router's thread may call `add`.
+/// Thread-safe. No function waits for the program, so the router's thread may call `add` and `end`.
 class program_calls {
 public:
-  /// `as_msgpack`: the form of the bodies that the program gets. `access` is null without rules.
-  program_calls(const node_core& core, const key_pair& key, bool as_msgpack,
-                std::shared_ptr<const engine_access> access);
+  /// `as_msgpack`: the form of the bodies that the program gets.
+  program_calls(node& host, std::shared_ptr<program_port> port, bool as_msgpack)
+      : host_(host), port_(std::move(port)), as_msgpack_(as_msgpack) {}
 
-  /// Returns whether `next_line` has calls now, and had none before.
-  bool add(std::vector<inbound> messages);
+  /// Prepares for a new program. `wake` is called when `next_line` has calls and had none before, and at the `end`.
+  void attach(handler_names handlers, std::function<void()> wake);
+
+  void add(std::vector<inbound> messages);
 
   /// Returns the next calls for the program. The list is empty if none wait.
   std::vector<call_for_program> next_line();
-  bool has_waiting();
 
   /// Takes the members `begun`, `started` and `answers` of a line.
   void take(line_of_program& line);
 
-  void tick();
+  /// Gives the program no more calls. Returns the number of those that it has not finished.
+  std::size_t hold();
 
-  /// The program has gone, or its engine was stopped.
+  /// The program has gone. The calls that it had end, and the others wait for the next program.
+  void detach();
+
+  /// The engine has ended, and so do all its calls.
   void end();
   bool has_ended() const noexcept { return has_ended_; }
 
 private:
-  struct program_call : internal::open_call {
-    bool needs_outcome = false;
-    bool is_charged = false; ///< to `open_shares_`
-    bool is_written = false;
-    bool has_header = false;
-  };
   struct waiting_call {
     inbound in;
     std::uint64_t id = 0; ///< 0: it needs no answer
     bool is_marked = false;
-    std::shared_ptr<void> room = {}; ///< of a message that has come in pieces
   };
-  class step;
 
-  void add_call(step& s, inbound in);
-  expected<std::shared_ptr<void>> join(inbound& in, const call_header& header) const;
-  void take_answer(step& s, answer_of_program& item);
+  void add_call(inbound in, compat::host_type* host);
+  void take_answer(answer_of_program& item, compat::host_type* host);
   void take_begun(std::uint64_t count);
-  void take_started(step& s, std::uint64_t id);
-  std::optional<program_call> close(std::uint64_t id);
-  void fail(step& s, program_call call, const fault_body& fault) const;
+  void take_started(std::uint64_t id);
+  std::optional<internal::open_request> close(std::uint64_t id, request_outcome outcome);
+  void give_back_share(const internal::open_request& r);
+  void abandon_up_to(std::uint64_t last);
 
-  caf::actor_system& system_;
-  const std::shared_ptr<internal::proxy_context> proxies_;
-  const services_ptr services_;
-  const std::shared_ptr<post_queue> posts_;
-  const key_pair key_;
-  const identity id_;
+  node& host_;
+  const std::shared_ptr<program_port> port_;
   const bool as_msgpack_;
-  const std::shared_ptr<const engine_access> access_;
   std::atomic<bool> has_ended_ = false;
 
   std::mutex mutex_; ///< guards the members below
   std::deque<waiting_call> waiting_;
-  internal::open_calls<program_call> open_;
-  quota<> open_shares_{2 * client_calls_max};                       ///< of the unreliable calls in `open_`
+  quota<> open_shares_{2 * client_calls_max};                       ///< of the open calls that are unreliable
   std::deque<std::pair<std::uint64_t, std::uint64_t>> checkpoints_; ///< a call's id, and its number for `reach`
-  std::deque<credit_ptr> unbegun_; ///< of the last calls without an id that were written
-  std::uint64_t last_id_ = 0, one_way_calls_ = 0;
-  bool reports_begun_ = false;
-  internal::sender_numbers numbers_;
-  time_ms next_tick_ms_ = 0;
-  origin_teller origins_;
+  std::uint64_t last_written_ = 0;
   identity last_caller_;
   std::string last_caller_text_;
+
+  /// What begins anew with each program.
+  struct of_program {
+    handler_names handlers;
+    std::function<void()> wake;
+    std::optional<origin_teller> origins;
+    std::deque<credit_ptr> unbegun; ///< of the last calls without an id that were written
+    std::uint64_t one_way_calls = 0;
+    bool reports_begun = false, is_held = false;
+  } program_;
 };
 
 } // namespace hanse::app

@@ -1,6 +1,6 @@
 #include "hanse/node/clients/program_subscriptions.hpp"
+#include "hanse/actors/operation.hpp"
 
-#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/control/requests/topics.hpp"
 
 namespace hanse::app {

@@ -5,6 +5,7 @@
 
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/control/requests/programs.hpp"
+#include "hanse/node/clients/program_engine.hpp"
 #include "hanse/node/hosting/engine_host.hpp"
 #include "hanse/node/life/node_life.hpp"
 
@@ -17,12 +18,18 @@ public:
                   guarded_engines& engines, bool requires_secrets)
       : parts_(parts), life_(life), keys_(keys), engines_(engines), requires_secrets_(requires_secrets) {}
 
-  /// Returns when the program disconnects or its engine is stopped.
+  /// Returns when the program disconnects, or its engine is stopped or taken over.
   expected<empty_reply> host(const host_engine_request& request, control_request& program);
 
 private:
   /// Returns the key of a program's engine, which is always the same for a name or a seed.
   expected<key_pair> key_for(const std::string& name, byte_view seed) const;
+
+  /// Returns the engine that the request takes over, or null if it must be opened. Errors: `permission_denied`,
+  /// `bad_config`.
+  expected<std::shared_ptr<program_engine>> find_running(const host_engine_request& request,
+                                                         const control_request& program);
+  expected<std::shared_ptr<program_engine>> open(const host_engine_request& request, const engine_entry& e);
 
   /// Checks that a program may run the named engine `e`, and gives it the rules that it keeps.
   expected<unit> claim(engine_host& h, engine_entry& e, const access_rules& given, const std::string& secret,
@@ -33,7 +40,8 @@ private:
   const engine_key_files& keys_;
   guarded_engines& engines_;
   const bool requires_secrets_;
-  task_mutex names_mutex_; ///< one program at a time takes a name for its engine
+  task_mutex names_mutex_;                                       ///< one program at a time takes a name for its engine
+  std::map<std::string, std::weak_ptr<program_engine>> running_; ///< by name, under that lock
 };
 
 /// Connects to the node of an engine, which is given as "hengine1…". For a program, the address counts as

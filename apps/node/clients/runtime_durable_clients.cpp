@@ -1,22 +1,11 @@
 #include "hanse/node/clients/runtime_durable_clients.hpp"
 
-#include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/actors/durable/internal/durable_topics.hpp"
-#include "hanse/actors/durable/internal/turn_orders.hpp"
-#include "hanse/actors/engine/handles/proxy_context.hpp"
-#include "hanse/actors/topics/topic_shell.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/node/clients/client_lines.hpp"
-#include "hanse/node/clients/large_messages.hpp"
 #include "hanse/node/clients/object_steps.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/origin_teller.hpp"
-#include "hanse/protocols/routing/load_shedder.hpp"
-#include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
@@ -33,87 +22,90 @@ constexpr std::size_t program_scan_bytes = 1024 * 1024; ///< a line ends after v
 constexpr std::uint32_t program_domain_keys = 1024;     ///< in one line
 constexpr std::size_t program_random_bytes = 256;       ///< in one line
 
-/// Receives messages from the router, and a tick_atom when a turn may be ready.
-using program_turns_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(tick_atom),
-                                             caf::result<void>(stop_atom, caf::error)>;
+/// Gets a tick_atom when a turn may be ready.
+using program_turns_actor = caf::typed_actor<caf::result<void>(tick_atom), caf::result<void>(stop_atom, caf::error)>;
 
 /// As resolve_topic, but also finds a removed topic by its name. No list shows such a topic, but the store has its
 /// advert.
 expected<identity> resolve_subscribed_topic(const node_parts& n, const std::string& text) {
   auto listed = resolve_topic(n, text);
   if (listed.code() != errc::not_found) return listed;
-  const auto& core = *n.node->core();
-  HANSE_TRY(const auto stored,
-            internal::ask<std::vector<record>>(core, core.store, load_atom_v, std::string{topic_advert_table}));
-  for (const auto& r : stored)
-    if (const auto advert = decode_topic_advert(r.value);
-        advert && advert->value.name == text && n.topics->report(advert->value.topic).code() == errc::not_found)
-      return advert->value.topic;
+  HANSE_TRY(const auto stored, operate::stored_topic_adverts(*n.node));
+  for (const auto& advert : stored)
+    if (advert.name == text && n.topics->report(advert.topic).code() == errc::not_found) return advert.topic;
   return listed;
 }
 
 /// Thread-safe: one thread reads the program's lines, and another one runs the engine's actor.
-class program_turns {
+class program_turns final : public program_engine {
 public:
-  program_turns(const node_parts& n, engine_options options, std::shared_ptr<const engine_access> access,
-                std::shared_ptr<durable_engine> engine, const control_request& program)
-      : parts_(n), host_(*n.node), options_(std::move(options)), id_(options_.key->identity()),
-        access_(std::move(access)), engine_(std::move(engine)), program_(program) {}
-
-  /// Starts the engine's actor, which has a thread of its own. It must end before this object does.
-  program_turns_actor spawn() {
-    return spawn_for_program(host_.system(), [this](program_turns_actor::pointer self) {
-      return program_turns_actor::behavior_type{
-          [this](std::vector<inbound>& messages) {
-            engine_->push(with_pieces_joined(std::move(messages)));
-            const std::lock_guard lock{mutex_};
-            begin_turn();
-          },
-          [this](tick_atom) {
-            const std::lock_guard lock{mutex_};
-            begin_turn();
-          },
-          [this, self](stop_atom, const caf::error&) {
-            const std::lock_guard lock{mutex_};
-            has_ended_ = true;
-            self->quit(internal::closed_reason()); // the router has released it, and may have its successor already
-          },
-      };
+  program_turns(const node_parts& n, std::shared_ptr<program_port> opened)
+      : program_engine(std::move(opened), true), parts_(n), host_(*n.node), id_(port->key.identity()),
+        engine_(port->turns), actor_(spawn()) {
+    engine_->on_wake([weak = caf::actor_cast<caf::weak_actor_ptr>(actor_)] {
+      if (const auto alive = weak.lock()) compat::anon_send(caf::actor_cast<program_turns_actor>(alive), tick_atom_v);
     });
   }
 
-  /// Performs the program's steps until it disconnects or writes nonsense, or the engine is stopped.
-  expected<unit> run() {
+  expected<unit> attach(const control_request& program, const host_engine_request& request,
+                        engine_entry entry) override {
     std::unique_lock lock{mutex_};
-    HANSE_CHECK(begin_start_turn());
-    while (true) {
+    if (has_ended_) return engine_stopped();
+    program_ = &program;
+    name_ = entry.name;
+    access_ = entry.access;
+    origins_ = origin_teller{host_};
+    is_started_ = is_held_ = refuses_late_ = false;
+    lock.unlock();
+    engine_->machine()->replace_host(request.store_quota_bytes.value_or(engine_options{}.store_quota_bytes));
+    entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor_);
+    const auto stop = [actor = actor_] { compat::anon_send(actor, stop_atom_v, caf::error{}); };
+    HANSE_CHECK(port->advertise(std::move(entry), {.take = {}, .stop = stop}));
+    is_advertised_ = true;
+    return ok();
+  }
+
+  error run() override {
+    std::unique_lock lock{mutex_};
+    if (const auto begun = begin_start_turn(); !begun) return begun.error();
+    for (auto heard = steady_now(); !is_held_ || (turn_ != turn::none && steady_now() < heard + handover_timeout);) {
       lock.unlock();
-      auto line = program_.input(steady_now() + client_poll_interval);
+      auto line = program_->input(steady_now() + client_poll_interval);
       lock.lock();
       if (!line && line.error() != errc::timed_out) return line.error();
-      if (has_ended_) return error{errc::cancelled, "the engine was stopped"};
-      if (line) HANSE_CHECK(take(*line));
+      if (has_ended_) return engine_stopped();
+      if (line || !is_held_) heard = steady_now();
+      is_held_ = successor.is_asked();
+      if (const auto taken = line ? take(*line) : ok(); !taken) return taken.error();
     }
+    return {};
   }
 
-  /// Begins no more turns. The open one is undone. If it counts as a try, a message that ends the program each time is
-  /// set aside in the end. Returns false if the node has stopped the engine already.
-  bool end(bool counts_as_try) {
+  bool has_started() const noexcept override { return is_started_; }
+
+  /// The subscriptions go on, so that the engine misses no event.
+  void detach() override {
     const std::lock_guard lock{mutex_};
-    for (const auto& [topic, subscription] : subscriptions_) parts_.topics->unsubscribe(subscription);
-    if (std::exchange(has_ended_, true)) return false;
-    engine_->pause();
-    if (turn_ == turn::message && counts_as_try)
-      engine_->abort({errc::engine_error, std::string{internal::program_ended_detail}}, true);
-    if (turn_ == turn::start || (turn_ == turn::message && !counts_as_try)) engine_->close();
-    return true;
+    is_held_ = true;
+    undo_open_turn();
   }
 
-  bool has_started() const noexcept { return is_started_; } ///< call it after `run`
+  /// If the open turn counts as a try, a message that ends the program each time is set aside in the end.
+  void end(bool is_node_ending) override {
+    std::unique_lock lock{mutex_};
+    for (const auto& [topic, subscription] : subscriptions_) parts_.topics->unsubscribe(subscription);
+    const bool is_hosted = !std::exchange(has_ended_, true) && is_advertised_;
+    engine_->machine()->pause();
+    if (is_hosted && turn_ == turn::message && !is_node_ending) undo_open_turn();
+    if (turn_ != turn::none) engine_->machine()->close();
+    lock.unlock();
+    if (is_hosted) (void)host_.release(id_, true); // as in a move, other nodes keep their messages
+    engine_->machine()->close();
+    stop_and_await(host_, actor_);
+  }
 
 private:
   enum class turn { none, start, message };
-  using handler_names = std::set<std::string, std::less<>>;
 
   /// What the program has asked for in its step `subscribe`.
   struct subscription_terms {
@@ -131,62 +123,53 @@ private:
     bool is_resumed = false;                       ///< the engine has a position in the topic
   };
 
-  /// The engine gets a large message whole, so that it waits and is tried again like any other. If its pieces are gone,
-  /// the message stays as it is, and its turn refuses it.
-  std::vector<inbound> with_pieces_joined(std::vector<inbound> messages) const {
-    auto& context = *host_.core()->proxies;
-    std::vector<inbound> whole;
-    for (auto& in : messages) {
-      const auto call = internal::read_call(in.count == 1 ? in.message.body.view() : byte_view{});
-      if (call && call->header.kind == call_kind::piece && !in.delivery) {
-        take_piece(context, id_, in);
-        continue;
-      }
-      const bool is_large = call && call->header.kind == call_kind::call && call->header.transfer;
-      if (const auto room = is_large ? join_pieces(context, in.message, call->header) : errc::not_found) {
-        if (const auto allowed = check_joined(context, access_, in); !allowed) {
-          turn_away(context, in, allowed.error());
-          continue;
-        }
-        in.credit = make_credit([credit = in.credit, kept = *room](std::uint32_t) {});
-      }
-      whole.push_back(std::move(in));
-    }
-    return whole;
+  /// Starts the engine's actor, which has a thread of its own.
+  program_turns_actor spawn() {
+    return spawn_for_program(host_.system(), [this](program_turns_actor::pointer self) {
+      return program_turns_actor::behavior_type{
+          [this](tick_atom) {
+            const std::lock_guard lock{mutex_};
+            begin_turn();
+          },
+          [this, self](stop_atom, const caf::error&) {
+            const std::lock_guard lock{mutex_};
+            has_ended_ = true;
+            self->quit(internal::closed_reason()); // the router has released it, and may have its successor already
+          },
+      };
+    });
   }
 
-  /// Refuses a message without a turn, as the router does.
-  void turn_away(internal::proxy_context& context, const inbound& in, const error& why) const {
-    if (in.delivery)
-      context.posts->add(handled{*in.delivery, why.code}, nullptr);
-    else if (in.message.kind == message_kind::ask)
-      context.posts->add(internal::fault_post(id_, in.message, fault_of(why)), nullptr);
-    else
-      context.warn("message_refused", in.message.source, to_string(why));
+  void undo_open_turn() {
+    if (std::exchange(turn_, turn::none) == turn::none) return;
+    port->calls.take(request_, request_outcome::failed);
+    undo_subscriptions(false);
+    engine_->machine()->abort({errc::engine_error, std::string{internal::program_ended_detail}}, true);
   }
 
   /// Lets the program construct its state: at first, and after a turn was undone.
   expected<unit> begin_start_turn() {
-    if (!engine_->begin()) return error{errc::cancelled, "the engine was stopped"};
+    if (!engine_->machine()->begin()) return engine_stopped();
     turn_ = turn::start;
-    program_.progress(message_of(turn_line<start_turn>{{id_, handlers_with_rules(access_.get())}}));
+    program_->progress(message_of(turn_line<start_turn>{{id_, handlers_with_rules(access_.get())}}));
     return ok();
   }
 
   void give_turn(message_turn given) {
     turn_ = turn::message;
     given.origin = origins_.news_of(given.from, given.from == id_ ? host_.id() : message_.peer);
-    program_.progress(message_of(turn_line<message_turn>{std::move(given)}));
+    program_->progress(message_of(turn_line<message_turn>{std::move(given)}));
   }
 
   bool is_event() const { return !message_.peer && message_.message.destination != id_; }
 
   void begin_turn() {
-    while (turn_ == turn::none && !has_ended_) {
-      auto next = engine_->begin_next();
+    while (turn_ == turn::none && is_started_ && !is_held_ && !has_ended_) {
+      auto next = engine_->machine()->begin_next();
       if (!next) return;
       message_ = *std::move(next);
-      engine_->defer([credit = std::move(message_.credit)] {}); // a stopping node waits for the commit
+      message_.room.reset();                                               // the machine has it until the turn ends
+      engine_->machine()->defer([credit = std::move(message_.credit)] {}); // a stopping node waits for the commit
       const auto& m = message_.message;
       if (internal::is_object_message(m)) {
         begin_object_turn();
@@ -198,11 +181,11 @@ private:
       }
       const auto body = arguments_for_program(m);
       if (const auto readable = check_body(body, is_event() ? event_content_max : message_size_max); !readable) {
-        set_outcome_of_turn(*engine_, request_outcome::unhandled);
-        engine_->abort(readable.error(), false);
+        engine_->machine()->set_outcome(request_outcome::unhandled);
+        engine_->machine()->abort(readable.error(), false);
         continue;
       }
-      if (refuse_if_late()) continue;
+      if (!open_request()) continue;
       message_turn line{.from = m.source, .protocol = m.protocol, .msgpack = to_bytes(body)};
       if (m.destination != id_) line.to = m.destination;
       if (m.kind != message_kind::ask) line.one_way = true;
@@ -212,48 +195,46 @@ private:
       if (m.source == host_.id()) line.by_operator = true;
       line.deadline = deadline_of(message_, host_.services());
       if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler))
-        bring_object(line, call->key);
+        bring(line, call->key);
       give_turn(std::move(line));
     }
   }
 
-  /// Under overload, most requests are late. A turn through the program for each would take the time of the others.
-  bool refuse_if_late() {
+  /// Returns false if the request is refused for being late. Under overload, most are, and a turn through the program
+  /// for each would take the time of the others.
+  bool open_request() {
     const auto& m = message_.message;
-    const auto now = host_.services().now_ms();
-    if (!shedder_ || m.kind != message_kind::ask || message_.deadline_ms == 0 || m.idempotency_key()) return false;
-    if (!shedder_->is_late(m.ttl_ms, message_.deadline_ms, now)) {
-      began_ms_ = now;
-      return false;
-    }
-    engine_->send(internal::fault_post(id_, m, internal::load_shedder::refusal()));
+    auto r = port->request_of(message_, handler_of(m, handlers_));
+    r.delivery.reset(); // the machine reports the result
+    r.has_header = has_call_header(*engine_->machine()->message());
+    request_ = port->calls.open(std::move(r));
+    if (!refuses_late_ || m.kind != message_kind::ask || message_.deadline_ms == 0 || m.idempotency_key()) return true;
+    if (const internal::turn_scope scope{engine_.get()}; port->calls.begin(request_, true)) return true;
     commit_without_program();
-    return true;
+    return false;
   }
 
   void commit_without_program() {
-    if (const auto done = engine_->commit(); !done) engine_->abort(done.error(), false);
+    const auto machine = engine_->machine();
+    if (const auto done = machine->commit(); !done) machine->abort(done.error(), false);
   }
 
   void begin_object_turn() {
     auto line = object_turn_of(message_.message);
-    if (!line) return engine_->abort(line.error(), false);
-    if (object_handlers_.contains(*line->handler)) bring_object(*line, *line->object);
+    if (!line) return engine_->machine()->abort(line.error(), false);
+    if (object_handlers_.contains(*line->handler)) bring(*line, *line->object);
     give_turn(*std::move(line));
   }
 
-  /// Adds the state of an object and the number of a promise to a turn. Each saves the program a round trip.
-  void bring_object(message_turn& line, std::string_view key) {
-    line.state = peek_at_object(*engine_, key);
-    if (!line.state) return;
-    brought_key_ = key;
-    line.promise = reserve_promise(*engine_);
+  void bring(message_turn& line, std::string_view key) {
+    bring_object(*engine_->machine(), key, line);
+    if (line.state) brought_key_ = key;
   }
 
   expected<unit> perform(steps::take_object) {
     const auto key = std::exchange(brought_key_, std::nullopt);
     if (!key) return error{errc::bad_value, "the turn has brought no object; use open_object"};
-    return open_brought_object(*engine_, *key);
+    return open_brought_object(*engine_->machine(), *key);
   }
 
   void begin_gap_turn() {
@@ -325,7 +306,7 @@ private:
       line.read.values = *std::move(values);
     else
       line.read.error = error_for_program(values.error());
-    program_.progress(message_of(line));
+    program_->progress(message_of(line));
   }
 
   void report(const char* kind, const expected<unit>& done) {
@@ -333,25 +314,27 @@ private:
   }
 
   void spoil(const std::string& kind, const error& why) {
-    engine_->spoil(why);
+    engine_->machine()->spoil(why);
     if (host_.services().is_simulated()) // there, a mistake of the program fails the run
-      program_.progress(message_of(refusal_line{kind, error_for_program(why)}));
+      program_->progress(message_of(refusal_line{kind, error_for_program(why)}));
   }
 
   template <class Step>
-  auto perform(Step step) -> decltype(take_object_step(std::declval<durable_engine&>(), std::move(step))) {
-    return take_object_step(*engine_, std::move(step));
+  auto perform(Step step) -> decltype(take_object_step(std::declval<internal::turn_machine&>(), std::move(step))) {
+    return take_object_step(*engine_->machine(), std::move(step));
   }
 
   expected<std::vector<value_read>> perform(steps::get step) {
-    HANSE_TRY(auto value, engine_->get(step.key));
+    HANSE_TRY(auto value, engine_->machine()->get(step.key));
     std::vector<value_read> values;
     if (!value.empty()) values.push_back({std::move(step.key), std::move(value)});
     return values;
   }
 
   expected<std::vector<value_read>> perform(steps::scan step) {
-    HANSE_TRY(auto page, engine_->scan(step.prefix, step.from, program_scan_values));
+    const auto machine = engine_->machine();
+    HANSE_TRY(const auto* rows, machine->rows());
+    HANSE_TRY(auto page, internal::scan_values(*rows, step.prefix, step.from, program_scan_values));
     std::vector<value_read> values;
     std::size_t size = 0;
     for (auto& [key, value] : page) {
@@ -365,7 +348,9 @@ private:
   }
 
   expected<std::vector<dead_letter_read>> perform(steps::given_up step) {
-    HANSE_TRY(const auto page, engine_->given_up(step.after, program_scan_values));
+    const auto machine = engine_->machine();
+    HANSE_TRY(const auto* rows, machine->rows());
+    HANSE_TRY(const auto page, internal::scan_dead_letters(*rows, step.after, program_scan_values));
     std::vector<dead_letter_read> values;
     std::size_t size = 0;
     for (const auto& m : page) {
@@ -388,17 +373,17 @@ private:
     msgpack_reader in{step.msgpack, store_value_size_max};
     in.raw();
     HANSE_CHECK(in.finish());
-    return engine_->put(step.key, std::move(step.msgpack));
+    return engine_->machine()->put(step.key, std::move(step.msgpack));
   }
 
-  expected<unit> perform(steps::erase step) { return engine_->put(step.key, {}); }
+  expected<unit> perform(steps::erase step) { return engine_->machine()->put(step.key, {}); }
 
   expected<unit> perform(steps::set_timer step) {
     HANSE_CHECK(check_body(step.msgpack, body_size_max));
-    return engine_->set_timer(step.name, step.delay_ms, step.msgpack);
+    return engine_->machine()->set_timer(step.name, step.delay_ms, step.msgpack);
   }
 
-  expected<unit> perform(steps::cancel_timer step) { return engine_->cancel_timer(step.name); }
+  expected<unit> perform(steps::cancel_timer step) { return engine_->machine()->cancel_timer(step.name); }
 
   expected<unit> perform(steps::send step) {
     HANSE_TRY(auto p, maker_.make(id_, step.to, step.protocol, {.msgpack = std::move(step.msgpack)}));
@@ -411,27 +396,24 @@ private:
       append(with_header, body.view());
       body = shared_bytes{std::move(with_header)};
     }
-    engine_->send(std::move(p));
+    engine_->machine()->send(std::move(p));
     return ok();
   }
 
   expected<unit> perform(steps::on_given_up step) {
     HANSE_CHECK(check_body(step.msgpack, body_size_max));
-    return engine_->on_given_up(step.msgpack);
+    return engine_->machine()->on_dead_letter(step.msgpack);
   }
 
-  expected<unit> perform(steps::send_again step) { return engine_->take_given_up(step.number, true); }
-  expected<unit> perform(steps::drop_given_up step) { return engine_->take_given_up(step.number, false); }
+  expected<unit> perform(steps::send_again step) { return engine_->machine()->take_dead_letter(step.number, true); }
+  expected<unit> perform(steps::drop_given_up step) { return engine_->machine()->take_dead_letter(step.number, false); }
 
-  expected<unit> perform(steps::grant step) {
-    return internal::grant(*host_.core(), id_, step.party, std::move(step.handlers), true);
-  }
+  expected<unit> perform(steps::grant step) { return port->grant(step.party, std::move(step.handlers)); }
 
   expected<unit> perform(steps::publish step) {
     HANSE_TRY(const auto topic, resolve_topic(parts_, step.topic));
     HANSE_CHECK(check_body(step.msgpack, body_size_max));
-    internal::order_in_turn(*engine_, *host_.core(), nullptr, topic, actors_protocol(),
-                            shared_bytes{std::move(step.msgpack)});
+    internal::order_in_turn(*engine_, nullptr, topic, actors_protocol(), shared_bytes{std::move(step.msgpack)});
     return ok();
   }
 
@@ -439,7 +421,7 @@ private:
     HANSE_TRY(const auto domain, resolve_domain(parts_, step.domain));
     const auto value = parts_.domains->get(domain, step.key);
     if (value) return std::vector<domain_value_read>{{std::move(step.key), to_bytes(as_byte_view(*value))}};
-    if (value.code() != errc::not_found || host_.core()->level_of(domain, host_.id()) == level_none)
+    if (value.code() != errc::not_found || operate::level_of(host_, domain, host_.id()) == level_none)
       return value.error();
     return std::vector<domain_value_read>{};
   }
@@ -457,21 +439,21 @@ private:
 
   /// Needs the same rights as the command domain_set. A simulated program has no socket with these rights.
   expected<unit> write_value(const steps::domain_key& where, std::optional<std::string> value) {
-    if (program_.is_program && !host_.services().is_simulated())
+    if (program_->is_program && !host_.services().is_simulated())
       return error{errc::permission_denied, "a program at the client socket may not write the values of a domain; "
                                             "the node's owner can run the engine at control.sock"};
     internal::value_write wanted;
     HANSE_TRY(wanted.domain, resolve_domain(parts_, where.domain));
     wanted.key = where.key;
     wanted.value = std::move(value);
-    internal::order_in_turn(*engine_, *host_.core(), nullptr, wanted.domain, internal::value_write_protocol(),
+    internal::order_in_turn(*engine_, nullptr, wanted.domain, internal::value_write_protocol(),
                             shared_bytes{encode_value_write(wanted)});
     return ok();
   }
 
   expected<unit> perform(steps::event step) {
-    engine_->defer([context = engine_context{host_.core(), options_}, name = step.name,
-                    fields = fields_of_event(step)] { context.event(name, fields); });
+    engine_->machine()->defer(
+        [context = port->context, name = step.name, fields = fields_of_event(step)] { context.event(name, fields); });
     return ok();
   }
 
@@ -495,11 +477,11 @@ private:
   /// Writes the changes of subscriptions into the turn.
   expected<unit> store_subscriptions() {
     for (auto& [topic, change] : changes_) {
-      if (change.ends) HANSE_CHECK(engine_->unsubscribe(topic));
+      if (change.ends) HANSE_CHECK(engine_->machine()->unsubscribe(topic));
       if (!change.begins) continue;
       change.request = {
           .topic = topic, .history = change.begins->history, .wait_for_replicas = change.begins->wait_for_replicas};
-      HANSE_TRY(change.is_resumed, internal::subscribe_engine(*engine_, *host_.core(), change.request));
+      HANSE_TRY(change.is_resumed, internal::subscribe_engine(*engine_, change.request));
     }
     return ok();
   }
@@ -507,6 +489,8 @@ private:
   /// Lets the changes of a turn that has committed take effect.
   expected<unit> follow_subscriptions() {
     interrupted_.clear();
+    if (!is_started_) // the last program may have had others
+      for (const auto& [topic, terms] : terms_) changes_.try_emplace(topic);
     for (auto& [topic, change] : std::exchange(changes_, {})) {
       terms_.erase(topic);
       if (change.begins) terms_.emplace(topic, *change.begins);
@@ -521,7 +505,7 @@ private:
   /// A removed topic is no error, because the engine could never start again otherwise.
   expected<unit> start_listening(subscribe_request request) {
     const auto topic = request.topic;
-    request.listener = internal::make_event_sink(*host_.core(), engine_, options_.name);
+    request.listener = internal::make_event_sink(engine_, name_);
     const auto opened = parts_.topics->open(std::move(request));
     if (opened)
       subscriptions_.emplace(topic, *opened);
@@ -552,61 +536,51 @@ private:
 
   expected<unit> answer_caller(steps::end_of_turn& step) {
     const auto& request = message_.message;
-    if (step.code) {
-      engine_->send(internal::fault_post(id_, request, fault_in(step)));
-      return ok();
-    }
-    HANSE_TRY(auto body, answer_body(*options_.key, request, {.msgpack = std::move(step.msgpack)}));
-    if (body.size() <= body_size_max) {
-      engine_->send(internal::answer_post(id_, request, shared_bytes{std::move(body)}));
-      return ok();
-    }
-    auto head = request;
-    head.body = {};
-    engine_->defer([context = host_.core()->proxies, weak = std::weak_ptr{engine_}, id = id_, head,
-                    header = turn_has_header(*engine_) ? std::optional{call_header{}} : std::nullopt,
-                    results = std::move(body)]() mutable {
-      internal::answer_in_pieces(context->outlet(), id, head, std::move(header), std::move(results),
-                                 [weak](post p, compat::host_type*) {
-                                   if (const auto engine = weak.lock()) engine->send_between_turns(std::move(p));
-                                 });
-    });
+    const bool is_kept = engine_->machine()->keeps_message(),
+               is_awaited = request.kind == message_kind::ask && !is_kept;
+    HANSE_TRY(auto body, is_awaited && !step.code
+                             ? answer_body(port->key, request, {.msgpack = std::move(step.msgpack)})
+                             : bytes{});
+    const auto outcome = step.code ? outcome_of(fault_in(step)) : request_outcome::answered;
+    const internal::turn_scope scope{engine_.get()};
+    const auto r = port->calls.take(request_, is_kept ? std::nullopt : std::optional{outcome});
+    if (r && is_awaited && step.code) port->calls.fail(*r, fault_in(step), nullptr);
+    if (r && is_awaited && !step.code) port->calls.answer(*r, {}, std::move(body), nullptr);
     return ok();
   }
 
   expected<unit> commit(steps::end_of_turn& step) {
-    if (turn_ == turn::message && message_.message.kind == message_kind::ask &&
-        !object_state_of_turn(*engine_).keeps_message)
-      HANSE_CHECK(answer_caller(step));
+    if (turn_ == turn::message) HANSE_CHECK(answer_caller(step));
     HANSE_CHECK(store_subscriptions());
-    return engine_->commit();
+    return engine_->machine()->commit();
   }
 
   expected<unit> end_turn(bool commits, steps::end_of_turn& step) {
     if (!commits && !step.code) return error{errc::bad_value, "the step abort needs the \"code\" of an error"};
-    if (turn_ == turn::start)
-      object_handlers_ = handler_names(step.object_handlers.begin(), step.object_handlers.end());
+    if (turn_ == turn::start) {
+      handlers_ = {std::from_range, step.handlers};
+      object_handlers_ = {std::from_range, step.object_handlers};
+    }
     brought_key_.reset();
-    if (const auto began_ms = std::exchange(began_ms_, 0); began_ms != 0 && shedder_ && step.outcome != "unhandled")
-      shedder_->note_handler(host_.services().now_ms() - began_ms);
-    if (step.refuses_late && !shedder_) shedder_.emplace();
+    refuses_late_ |= step.refuses_late;
     // Without an outcome, the turn has failed rather than declined its event, which thus becomes a dead letter.
     const bool is_named_event = turn_ == turn::message && is_event() && step.names_handler;
-    if (!commits && !is_named_event) set_outcome_of_turn(*engine_, fault_in(step).outcome);
+    if (!commits && !is_named_event) engine_->machine()->set_outcome(fault_in(step).outcome);
     const auto done = commits ? commit(step) : error{errc_of(*step.code), step.detail};
     const auto ended = std::exchange(turn_, turn::none);
     if (done) HANSE_CHECK(follow_subscriptions());
     if (!done) {
       undo_subscriptions(commits);
-      const bool is_of_object = object_state_of_turn(*engine_).is_of_object;
+      port->calls.take(request_, commits ? request_outcome::failed : outcome_of(fault_in(step)));
+      const bool is_of_object = engine_->machine()->is_turn_of_object();
       // Only an exception that the program has not foreseen may be gone at the next try.
-      engine_->abort(done.error(), done.error() == errc::engine_error);
+      engine_->machine()->abort(done.error(), done.error() == errc::engine_error);
       if (ended == turn::start) return done;
-      if (!is_of_object) return begin_start_turn();
+      if (!is_of_object) return is_held_ ? ok() : begin_start_turn();
     }
     if (!std::exchange(is_started_, true)) {
-      engine_->start();
-      program_.progress(message_of(announcement_of(host_, id_)));
+      engine_->machine()->start();
+      program_->progress(message_of(announcement_of(host_, id_)));
     }
     begin_turn();
     return ok();
@@ -614,60 +588,33 @@ private:
 
   const node_parts& parts_;
   node& host_;
-  const engine_options options_;
   const identity id_;
-  const std::shared_ptr<const engine_access> access_; ///< null without rules
   const std::shared_ptr<durable_engine> engine_;
-  const control_request& program_;
+  bool is_advertised_ = false;
   program_mutex mutex_; ///< for what follows, and for writing to the program
+  const control_request* program_ = nullptr;
+  std::string name_;
+  std::shared_ptr<const engine_access> access_; ///< null without rules
   turn turn_ = turn::none;
   post_maker maker_;
-  origin_teller origins_{*host_.core()};
+  origin_teller origins_{host_};
   inbound message_;                        ///< of the open turn
+  std::uint64_t request_ = 0;              ///< the number of the last message at the port
   std::optional<std::string> brought_key_; ///< of the object that the open turn has brought, until the program takes it
-  handler_names object_handlers_;          ///< their turns bring their objects; one line of the program names them
+  handler_names handlers_;
+  handler_names object_handlers_; ///< their turns bring their objects; one line of the program names them
   std::map<identity, topic_subscription> subscriptions_;
   std::map<identity, subscription_terms> terms_;    ///< by topic
   std::set<identity> interrupted_;                  ///< topics whose subscriptions the next commit resumes
   std::map<identity, subscription_change> changes_; ///< by topic
-  std::optional<internal::load_shedder> shedder_;   ///< if the program refuses late requests
-  time_ms began_ms_ = 0;                            ///< of the open turn, if `shedder_` has admitted it
-  bool is_started_ = false, has_ended_ = false;
+  bool is_started_ = false, is_held_ = false, has_ended_ = false, refuses_late_ = false;
+  const program_turns_actor actor_; ///< last, because it uses the others
 };
 
 } // namespace
 
-error host_durable_engine(const node_parts& n, const node_life& life, guarded_engines::locked records,
-                          control_request& program, engine_entry entry, std::uint64_t quota_bytes,
-                          std::unique_lock<task_mutex> name_lock,
-                          const std::function<void(const error&)>& on_failed_start) {
-  auto& host = *n.node;
-  const auto& core = *host.core();
-  const auto id = entry.id;
-  engine_options options{.name = entry.name, .key = entry.key};
-  if (quota_bytes != 0) options.store_quota_bytes = quota_bytes;
-  const auto opened = durable_engine::open(host.core(), options);
-  records->note_start(id, opened ? ok() : opened.error());
-  if (!opened) return opened.error();
-  const auto& engine = *opened;
-  program_turns turns{n, options, entry.access, engine, program};
-  const auto actor = turns.spawn();
-  entry.gateway = entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
-  engine->describe(entry);
-  engine->on_wake([weak = caf::actor_cast<caf::weak_actor_ptr>(actor)] {
-    if (const auto alive = weak.lock()) compat::anon_send(caf::actor_cast<program_turns_actor>(alive), tick_atom_v);
-  });
-  const auto added = internal::ask<unit>(core, core.router, add_engine_atom_v, std::move(entry));
-  records.reset();
-  name_lock.unlock();
-  const auto why = added ? turns.run().error() : added.error();
-  name_lock.lock(); // the program may return at once
-  // As in a move, other nodes keep their messages until the engine is back.
-  if (turns.end(!life.is_ending()) && added) (void)host.release(id, true);
-  engine->close();
-  if (!turns.has_started()) on_failed_start(why);
-  stop_and_await(core, actor);
-  return why;
+std::shared_ptr<program_engine> make_durable_engine(const node_parts& n, std::shared_ptr<program_port> port) {
+  return std::make_shared<program_turns>(n, std::move(port));
 }
 
 } // namespace hanse::app

@@ -1,18 +1,12 @@
-// Durable engines that live in programs at the client socket. The node gives the program one turn at a time, and the
-// program sends the steps of that turn. docs/reference/clients.md describes the lines.
+// A durable engine in a program: the node begins its turns, and the program takes their steps. steps.md describes them.
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/node/hosting/engine_host.hpp"
-#include "hanse/node/life/node_life.hpp"
+#include "hanse/node/clients/program_engine.hpp"
 
 namespace hanse::app {
 
-/// Hosts a durable engine until its program disconnects or it is stopped. Unlocks `records` and `name_lock` when the
-/// router has it. A quota of 0 is the default. Returns why the engine has ended.
-error host_durable_engine(const node_parts& n, const node_life& life, guarded_engines::locked records,
-                          control_request& program, engine_entry entry, std::uint64_t quota_bytes,
-                          std::unique_lock<task_mutex> name_lock,
-                          const std::function<void(const error&)>& on_failed_start);
+/// Precondition: the port commits first.
+std::shared_ptr<program_engine> make_durable_engine(const node_parts& n, std::shared_ptr<program_port> port);
 
 } // namespace hanse::app

@@ -1,6 +1,6 @@
 #include "hanse/node/commands/command_waits.hpp"
 
-#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/content.hpp"
 #include "hanse/control/requests/messages.hpp"
 #include "hanse/control/requests/nodes.hpp"
@@ -14,8 +14,9 @@
 namespace hanse::app {
 namespace {
 
-/// These run as fibers on the one thread of their socket. Such a command may wait only in `internal::ask`, `wait_for`,
-/// `run_blocking` and the functions of its control_request, and must hold no mutex meanwhile. It must not use the disk.
+/// These run as fibers on the one thread of their socket. Such a command may wait only in calls to the node,
+/// `wait_for`, `run_blocking` and the functions of its control_request, and must hold no mutex meanwhile. It must not
+/// use the disk.
 constexpr const char* commands_without_thread[] = {send_request::info.command,
                                                    ping_request::info.command,
                                                    remote_request::info.command,
@@ -33,9 +34,6 @@ constexpr const char* commands_without_thread[] = {send_request::info.command,
 /// A handler or a subscriber may keep its program from reading for any time.
 constexpr const char* commands_with_pauses[] = {host_engine_request::info.command,
                                                 topic_subscribe_request::info.command};
-
-constexpr internal::fiber_waits waits_of_loop{[] { return fiber_loop::current()->waker(); },
-                                              [] { fiber_loop::current()->pause(); }};
 
 /// Gets and puts have a queue each, because a put may read what a get writes.
 template <class Request>
@@ -58,7 +56,8 @@ void declare_waits(control_backend& backend) {
     auto& command = backend.commands.at(name);
     command.needs_thread = false;
     command.answer = [run = std::move(command.answer)](control_request& request) {
-      if (fiber_loop::current()) internal::fibers_of_thread = &waits_of_loop;
+      if (fiber_loop::current())
+        operate::wait_as_fiber([] { return fiber_loop::current()->waker(); }, [] { fiber_loop::current()->pause(); });
       return run(request);
     };
   }

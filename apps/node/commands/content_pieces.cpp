@@ -1,7 +1,7 @@
 // See content_pieces.hpp.
 #include "hanse/node/commands/content_pieces.hpp"
 
-#include "hanse/actors/blocks/block_database.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <fstream>

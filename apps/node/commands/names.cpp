@@ -1,7 +1,7 @@
 #include "hanse/node/commands/names.hpp"
 
-#include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/name_bindings.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
 
 #include <algorithm>
@@ -180,7 +180,7 @@ expected<std::map<identity, standing>> standings_of(const node_parts& n, const s
   std::map<identity, standing> ranks{{n.node->id(), standing::own}};
   for (const auto& p : peers) {
     const auto has_peer = [&](const domain_report& r) {
-      return r.role == domain_role::member && n.node->core()->level_of(r.domain, p.id) != level_none;
+      return r.role == domain_role::member && operate::level_of(*n.node, r.domain, p.id) != level_none;
     };
     // Anybody can join an open domain, so membership alone must not win a name.
     const auto if_known = std::ranges::any_of(domains, has_peer) ? standing::member : standing::added;

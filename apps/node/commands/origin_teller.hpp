@@ -1,7 +1,7 @@
 // Tells a program from which node its messages come.
 #pragma once
 
-#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/origins.hpp"
 
 namespace hanse::app {
@@ -10,16 +10,16 @@ namespace hanse::app {
 /// thread-safe.
 class origin_teller {
 public:
-  explicit origin_teller(const node_core& core) : core_(core) {}
+  explicit origin_teller(const hanse::node& host) : host_(&host) {}
 
   /// `node` is none if the message has come without it.
   std::optional<sender_origin> news_of(const identity& sender, identity node) {
-    if (!node) node = core_.node_of(sender);
-    const std::pair now{node, core_.member_changes()};
+    if (!node) node = operate::node_of(*host_, sender);
+    const std::pair now{node, operate::member_changes(*host_)};
     if (std::exchange(told_, now) == now) return std::nullopt;
     sender_origin origin;
     if (node) origin.node = node;
-    for (auto& [domain, name, member] : core_.places_of(node)) {
+    for (auto& [domain, name, member] : operate::places_of(*host_, node)) {
       auto& entry = origin.domains.emplace_back(domain_of_origin{domain, std::move(name)});
       if (!member) continue;
       entry.member = std::move(member->name);
@@ -29,7 +29,7 @@ public:
   }
 
 private:
-  const node_core& core_;
+  const hanse::node* host_;
   std::optional<std::pair<identity, std::uint64_t>> told_;
 };
 

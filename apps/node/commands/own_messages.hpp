@@ -1,7 +1,7 @@
 // Messages that the program sends from outside of any actor, and the answers to them.
 #pragma once
 
-#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/node/life/node_life.hpp"
 
 namespace hanse::app {

@@ -30,6 +30,16 @@ bool recent_findings::is_answering() {
   return running.wait_until(deadline) == std::future_status::ready;
 }
 
+engine_figures_request::reply recent_findings::figures(std::chrono::milliseconds wait) {
+  std::unique_lock lock{mutex_};
+  if (!counting_.valid() || counting_.wait_for(std::chrono::seconds{0}) == std::future_status::ready)
+    counting_ = std::async(std::launch::async, [this] { return ask(node_, engine_figures_request{}); });
+  const auto running = counting_;
+  lock.unlock();
+  if (running.wait_for(wait) != std::future_status::ready || !running.get()) return {};
+  return *running.get();
+}
+
 node_findings recent_findings::get(std::chrono::milliseconds wait) {
   std::unique_lock lock{mutex_};
   const auto take_result = [this] {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/engines.hpp"
 #include "hanse/control/requests/health.hpp"
 
 #include <future>
@@ -19,6 +20,9 @@ public:
   /// for `wait`. Returns the earlier findings if it takes longer. One that fails or hangs is itself a finding.
   node_findings get(std::chrono::milliseconds wait);
 
+  /// Returns the figures of all engines, or none if they take longer than `wait`.
+  engine_figures_request::reply figures(std::chrono::milliseconds wait);
+
   /// Returns whether the node answers a request within a few seconds. Waits no longer than that.
   bool is_answering();
 
@@ -34,6 +38,7 @@ private:
   std::shared_future<expected<doctor_request::reply>> examination_;
   clock::time_point probed_;
   std::shared_future<void> probe_;
+  std::shared_future<expected<engine_figures_request::reply>> counting_;
 };
 
 } // namespace hanse::app

@@ -1,9 +1,9 @@
 #include "hanse/node/commands/runtime_access.hpp"
 
 #include "hanse/actors/base/services.hpp"
-#include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/node/commands/names.hpp"
-#include "hanse/protocols/routing/peer_book.hpp"
+#include "hanse/protocols/routing/gate.hpp"
 
 #include <format>
 
@@ -61,7 +61,7 @@ expected<engine_admits_request::reply> engine_admits(const node_parts& n, const 
                            : internal::gate{n.node->id(), engine.access, engine.supervisors}.decide({.signer = who});
   answer.admitted = static_cast<bool>(decided);
   answer.reason = decided ? why_admitted(engine.access.get(), who, decided, name_of) : decided.why.detail;
-  if (!decided && n.node->core()->peers->is_forgotten(who.node))
+  if (!decided && operate::has_forgotten(*n.node, who.node))
     *answer.reason += ". This node has forgotten that node, so no grant counts for it";
   return answer;
 }

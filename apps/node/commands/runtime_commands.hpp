@@ -25,6 +25,7 @@ command_table drain_commands(const node_parts& n, node_life& life);
 command_table send_commands(const node_parts& n, const node_life& life);
 command_table domain_commands(const node_parts& n, const node_config& config, const node_life& life);
 command_table sync_file_commands(const node_parts& n, const node_life& life);
+command_table figure_commands(const node_parts& n);
 command_table holder_commands(const node_parts& n);
 command_table value_commands(const node_parts& n, const node_life& life);
 command_table topic_commands(const node_parts& n, program_subscriptions& subscriptions);

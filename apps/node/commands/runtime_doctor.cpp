@@ -1,9 +1,6 @@
 // The control command doctor, which looks for what is wrong with a node.
-#include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/actors/base/internal/log_losses.hpp"
 #include "hanse/actors/engine_copies.hpp"
-#include "hanse/actors/sockets/internal/socket_gauge.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/node/commands/engine_names.hpp"
@@ -161,9 +158,7 @@ void report_missing_causes(const node_parts& n, const std::vector<internal::miss
 
 expected<unit> examine_order(const node_parts& n, node_findings& findings) {
   constexpr time_ms recent_ms = 600'000;
-  const auto& core = *n.node->core();
-  HANSE_TRY(const auto missing,
-            internal::ask<std::vector<internal::missing_cause>>(core, core.router, list_missing_causes_atom_v));
+  HANSE_TRY(const auto missing, operate::missing_causes(*n.node));
   const auto now = n.node->services().now_ms();
   report_missing_causes(n, missing, findings);
   for (const auto& [why, last] : n.node->services().given_up_orders()) {
@@ -195,7 +190,8 @@ void examine_durable_engines(const node_parts& n, node_findings& findings) {
     return findings.push_back(finding("messages", false, to_string(engines.error()), "See the node's log."));
   for (const auto& e : *engines) {
     const auto* const advice = "See `hanse engine failed`, then retry or drop each of them.";
-    if (e.has_given_up) findings.push_back(finding("messages", false, e.name + " has dead letters", advice, e.name));
+    if (e.has_dead_letters)
+      findings.push_back(finding("messages", false, e.name + " has dead letters", advice, e.name));
     if (e.has_skipped_events)
       findings.push_back(
           as_hint(finding("messages", false, e.name + " has ignored events that none of its handlers takes",
@@ -305,15 +301,13 @@ void examine_paths(const node_parts& n, const std::vector<peer_info>& peers, nod
   }
 }
 
-/// A program may have ended on purpose. That is a fault only if its engine has left messages for which others may wait.
 node_finding finding_of_absent_program(engine_host& h, const engine_record& e) {
-  const bool has_messages = has_undelivered(h.node(), e.id);
   auto says = "the program of the durable engine " + e.name + " does not run";
-  if (has_messages) says += ", so its undelivered messages stay here";
+  if (has_undelivered(h.node(), e.id)) says += ", so its undelivered messages stay here";
   const auto found = finding("engine", false, says,
                              "Start that program. If it is gone for good, run `hanse engine delete " + e.name + "`.",
                              to_short_string(e.id));
-  return has_messages ? found : as_note(found);
+  return with_gauge(found, absent_program_gauge, 1);
 }
 
 /// Names the engines that should run, and do not.
@@ -325,12 +319,14 @@ void examine_stopped_engines(engine_host& h, node_findings& findings) {
     if (e.place == engine_place::leaving)
       report(cannot_run(e).detail, "It runs nowhere meanwhile, unless that move is still going on.");
     if (e.place != engine_place::here || h.is_running(id)) continue;
-    if (const auto copy = copy_of(h.node(), id); copy && copy->stopped != errc::none)
+    if (const auto copy = copy_of(h.node(), id); copy && copy->stopped != errc::none) {
       report(copy->stopped.detail, "See docs/guide/backups.md.");
-    else if (const auto why = h.failed_start_of(id); why != errc::none)
+      continue;
+    }
+    if (const auto why = h.failed_start_of(id); why != errc::none)
       report(e.name + " could not start: " + to_string(why),
              "Mend that, and " + (e.type.empty() ? "start its program." : "run `hanse engine resume " + e.name + "`."));
-    else if (const auto has_data = has_engine_data(h.node(), id); e.type.empty() && has_data && *has_data)
+    if (const auto has_data = has_engine_data(h.node(), id); e.type.empty() && has_data && *has_data)
       findings.push_back(finding_of_absent_program(h, e));
   }
 }
@@ -338,7 +334,7 @@ void examine_stopped_engines(engine_host& h, node_findings& findings) {
 /// Names the engines that anybody may call without having said so, if the node is in a private domain. That takes a
 /// default rule which admits anybody.
 expected<unit> examine_callers(const node_parts& n, node_findings& findings) {
-  if (n.node->core()->has_default_rule) return ok();
+  if (operate::has_default_rule(*n.node)) return ok();
   HANSE_TRY(const auto domains, n.domains->summaries());
   const auto is_private = [](const auto& d) { return d.role == domain_role::member && d.auth == auth_mechanism::psk; };
   if (std::ranges::none_of(domains, is_private)) return ok();

@@ -1,8 +1,6 @@
 // The control command drain, which stops a node when its engines have finished.
-#include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/node/commands/engine_names.hpp"
 #include "hanse/node/commands/last_copies.hpp"
@@ -20,29 +18,15 @@ namespace {
 
 constexpr std::size_t left_behind_named_max = 16, left_behind_line_max = 1024; ///< the error must fit a message
 
-expected<std::size_t> count_open_requests(const node_parts& n) {
-  std::size_t count = 0;
-  HANSE_TRY(const auto engines, n.node->local_engines());
-  for (const auto& e : engines) count += open_requests(e.gateway.as<caf::strong_actor_ptr>());
-  return count;
-}
-
 /// Lets the durable engines handle what they have queued, and waits while they deliver their messages to other nodes.
 /// They begin no further turns, because a timer could send new messages for ever.
 expected<unit> await_deliveries(const node_parts& n, const node_life& life, std::chrono::steady_clock::time_point end) {
   constexpr std::chrono::milliseconds silence_max{internal::outbox_retry_max_ms + 1000}; // each outbox tries by then
-  HANSE_TRY(const auto hosted, n.node->local_engines());
-  std::map<identity, std::shared_ptr<durable_engine>> engines;
-  for (const auto& e : hosted)
-    if (auto engine = n.node->core()->durable->find(e.id)) engines.emplace(e.id, std::move(engine));
-  for (const auto& [id, engine] : engines)
-    engine->after_queued([weak = std::weak_ptr{engine}] {
-      if (const auto alive = weak.lock()) alive->pause();
-    });
+  HANSE_TRY(const auto engines, operate::pause_after_queued(*n.node));
   const auto count_work = [&engines, &n] {
     std::size_t count = 0;
-    for (const auto& [id, engine] : engines) {
-      if (const auto state = engine->state(); !state.is_closed && (state.may_begin || !state.is_idle)) ++count;
+    for (const auto& id : engines) {
+      if (operate::has_turns_left(*n.node, id)) ++count;
       for (const auto& some : undelivered_of(*n.node, id)) count += engines.contains(some.receiver) ? 0 : some.count;
     }
     return count;
@@ -102,13 +86,12 @@ expected<drain_request::reply> drain(const node_parts& n, node_life& life, const
                                      control_request& context) {
   life.set_ready(false);
   const engine_names names{n}; // before the engines' adverts end
-  const auto& core = *n.node->core();
-  HANSE_CHECK(internal::ask<unit>(core, core.router, retire_atom_v));
+  HANSE_CHECK(operate::retire(*n.node));
   const auto end = steady_now() + std::chrono::milliseconds{r.timeout_ms};
-  HANSE_TRY(auto open, count_open_requests(n));
+  HANSE_TRY(auto open, operate::count_open_requests(*n.node));
   while (open > 0 && steady_now() < end && !life.is_ending()) {
     std::this_thread::sleep_for(std::chrono::milliseconds{20});
-    HANSE_TRY(open, count_open_requests(n));
+    HANSE_TRY(open, operate::count_open_requests(*n.node));
   }
   const auto handed_over = hand_over(n, life, names, end);
   const drain_request::reply answer{open, static_cast<std::uint32_t>(::getpid())};

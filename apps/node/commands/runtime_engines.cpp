@@ -1,12 +1,9 @@
 // The control commands that start, stop, show and delete engines.
 #include "hanse/actors/base/services.hpp"
-#include "hanse/actors/durable/internal/last_answers.hpp"
-#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/name_bindings.hpp"
-#include "hanse/actors/store/internal/disk_reserve.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_access.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
@@ -206,10 +203,7 @@ expected<unit> check_has_delivered(engine_host& h, const engine_record& e) {
 expected<unit> check_holds_no_messages(engine_host& h, const engine_record& e) {
   if (e.place != engine_place::here) return ok();
   HANSE_CHECK(check_has_delivered(h, e));
-  const auto& core = *h.node().core();
-  const auto running = h.is_running(e.id) ? core.durable->find(e.id) : nullptr;
-  if (!running) return ok();
-  (void)internal::drain(core, *running); // a disk that fails confirms nothing more, and deleting may free it
+  if (!h.is_running(e.id) || !operate::stop_turns(h.node(), e.id)) return ok();
   auto delivered = check_has_delivered(h, e);
   if (delivered) return ok();
   HANSE_CHECK(h.node().release(e.id, true));
@@ -222,7 +216,7 @@ expected<named_engine> delete_engine(guarded_engines& engines, const delete_engi
   HANSE_TRY(const auto e, record_of(*h, r.engine));
   if (e.is_configured)
     return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
-  internal::disk_reserve{h->node().core()->data_dir}.make_room(internal::room_for_deleting_bytes);
+  operate::make_room_for_deleting(h->node());
   if (!r.force) HANSE_CHECK(check_holds_no_messages(*h, e));
   HANSE_CHECK(delete_for_good(*h, e));
   return named_engine{e.id, e.name};
@@ -247,7 +241,7 @@ expected<stored_engines_request::reply> list_stored_engines(const node_parts& n,
     if (copy) list.back().generation = copy->generation;
     if (trouble != errc::none) list.back().reason = trouble.detail;
     if (e.place != engine_place::here) continue;
-    if (const auto access = internal::access_of(*n.node->core(), h->rules_of(e), id, e.serves))
+    if (const auto access = operate::access_of(*n.node, h->rules_of(e), id, e.serves))
       list.back().admits = rule_in_words(access->get(), name_of);
   }
   return stored_engines_request::reply{std::move(list)};

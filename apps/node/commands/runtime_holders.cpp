@@ -1,5 +1,5 @@
 // The command `holders`: who holds how much of the node's capacity, and how the operator frees it.
-#include "hanse/actors/turns/internal/holdings.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"

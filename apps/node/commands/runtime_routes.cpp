@@ -1,5 +1,5 @@
 // The control commands about the ways that messages take: ping, why, trace, traces and spool_list.
-#include "hanse/actors/carriers/spool_directory.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/routes.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/own_messages.hpp"

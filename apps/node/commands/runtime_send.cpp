@@ -1,6 +1,6 @@
 // The control command that sends messages.
-#include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/node/clients/large_messages.hpp"
+#include "hanse/actors/operation.hpp"
+#include "hanse/actors/port.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/own_messages.hpp"
@@ -11,16 +11,9 @@ namespace hanse::app {
 
 namespace {
 
-expected<route> route_to(const node_parts& n, const identity& destination) {
-  const auto& core = *n.node->core();
-  route_request request;
-  request.destination = destination;
-  return internal::ask<route>(core, core.router, resolve_atom_v, request);
-}
-
 /// Asks for a route first, because that costs much less than an explanation.
 expected<bool> is_unknown_destination(const node_parts& n, const identity& destination) {
-  if (route_to(n, destination).code() != errc::no_route) return false;
+  if (operate::route_to(*n.node, destination).code() != errc::no_route) return false;
   HANSE_TRY(const auto why, n.node->why(destination));
   return why.kind == destination_kind::unknown;
 }
@@ -31,7 +24,7 @@ expected<unit> check_was_admitted(const node_parts& n, const node_life& life, co
                                   std::uint64_t since_us) {
   constexpr std::chrono::milliseconds ping_timeout{1000};
   constexpr std::size_t members_asked_max = 3;
-  const auto way = route_to(n, destination);
+  const auto way = operate::route_to(*n.node, destination);
   if (!way || way->next_hop == destination) return ok();
   auto receivers = way->members.empty() ? std::vector{*way} : way->members;
   receivers.resize(std::min(receivers.size(), members_asked_max));
@@ -66,9 +59,8 @@ expected<post> post_of_request(const node_parts& n, send_request& r) {
   HANSE_TRY(const auto way, route_of(r.preferences, [&n](const std::string& name) { return resolve_domain(n, name); }));
   HANSE_TRY(const auto destination, resolve(n, r.destination));
   HANSE_TRY(const auto sender, r.from.empty() ? engine_entry{} : local_engine(*n.node, r.from));
-  if (r.idempotency_key && !r.from.empty() && sender.name.empty())
-    return error{errc::bad_config, "an idempotency key needs a caller that is the same after a restart; send from an "
-                                   "engine that has a name"};
+  if (r.idempotency_key && !r.from.empty())
+    HANSE_CHECK(internal::check_caller_with_key(!sender.name.empty(), "send from an engine that has a name"));
   if (r.idempotency_key && r.from.empty() && r.caller.empty())
     return error{errc::bad_config, "an idempotency key needs the name of its caller, or two scripts could swallow each "
                                    "other's requests; add --caller NAME (\"caller\" at the control socket)"};
@@ -104,7 +96,7 @@ expected<send_request::reply> send_message(const node_parts& n, const node_life&
     return ended ? error_of(*ended->fault) : ended.error();
   }
   auto& a = *ended;
-  const auto results = take_results(*n.node->core()->proxies, a);
+  const auto results = take_results(*n.node, a);
   sent.elapsed_us = static_cast<std::uint64_t>((steady_now() - began) / std::chrono::microseconds{1});
   if (!r.expect_reply && !r.reliable) HANSE_CHECK(check_was_admitted(n, life, sent.destination, began_us));
   sent.id = std::to_string(a.id);

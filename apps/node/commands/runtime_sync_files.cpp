@@ -1,6 +1,6 @@
 // The control commands behind `hanse domain export` and `hanse domain import`.
 #include "hanse/actors/domain_news.hpp"
-#include "hanse/actors/parts/internal/content_files.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/domains.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"

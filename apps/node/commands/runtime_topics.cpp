@@ -1,5 +1,5 @@
 // The control commands behind `hanse topic …`, `hanse pub` and `hanse sub`.
-#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/topics.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/domains/history/event_content.hpp"
@@ -62,7 +62,7 @@ topic_entry topic_entry_of(const topic_report& r, const std::set<identity>& hold
 /// Makes the items of one reply to `topic_events`. It prints each identity once, because that is slow.
 class fetched_items {
 public:
-  fetched_items(const topic_events_request& request, const node_core& core) : request_(request), origins_(core) {}
+  fetched_items(const topic_events_request& request, const node& host) : request_(request), origins_(host) {}
 
   /// `e` must live until the last call.
   void add(const topic_delivery& e) {
@@ -137,7 +137,7 @@ expected<topic_entry> topic_create(const node_parts& n, const topic_create_reque
   const auto known = n.domains->report(domain);
   HANSE_TRY(const auto advert, named_topic(known ? known->origin() : domain, r.name));
   if (!r.renews) return add_topic(n, advert);
-  HANSE_CHECK(internal::ask<unit>(*n.node->core(), n.topics->handle(), claim_atom_v, std::vector<bytes>{advert.wire}));
+  HANSE_CHECK(operate::renew_topic(n, advert.wire));
   return topic_entry{.topic = advert.value.topic, .is_brief = true};
 }
 
@@ -331,7 +331,7 @@ expected<topic_events_request::reply> topic_events(const node_parts& n, program_
   // Subscribers share the bodies of events. So a reply waits here, before it makes its copies, and is not refused
   // later.
   if (!fetched.events.empty()) HANSE_CHECK(context.memory->in_transit.await_capacity());
-  fetched_items items{r, *n.node->core()};
+  fetched_items items{r, *n.node};
   for (const auto& e : fetched.events) items.add(e);
   return topic_events_request::reply{items.take(), fetched.missed};
 }

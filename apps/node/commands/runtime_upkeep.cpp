@@ -1,5 +1,5 @@
 // The control commands backup and give_up_mirror.
-#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/node/backup/backup.hpp"
 #include "hanse/node/commands/content_pieces.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
@@ -30,14 +30,11 @@ expected<unit> add_backup_files(const fs::path& name, const fs::path& place, std
 /// Reads the node's keys, configuration and database as they are at one moment, while the node goes on.
 expected<unit> read_backup(const node_parts& n, const node_config& config, guarded_engines& engines,
                            const piece_taker& take) {
-  const auto& core = *n.node->core();
   auto lock = engines.lock(); // until the database's snapshot has begun, so that the files fit it
   std::vector<backup_piece> files;
   for (const auto& [name, place] : files_to_back_up(config))
     if (name != "node.db") HANSE_CHECK(add_backup_files(name, place, files));
-  HANSE_CHECK(core.durable->write_and_wait(core, {}));
-  HANSE_TRY(const auto disk, core.durable->disk());
-  HANSE_CHECK(disk.lock()->read_all([&](const std::vector<record>& batch) -> expected<unit> {
+  HANSE_CHECK(operate::read_database(*n.node, [&](const std::vector<record>& batch) -> expected<unit> {
     lock.reset();
     return take(piece_of_records(batch, config.file));
   }));
@@ -69,11 +66,10 @@ expected<backup_request::reply> backup(const node_parts& n, const node_config& c
 
 expected<give_up_mirror_request::reply> give_up_mirror(const node_parts& n, mirror_status& mirror,
                                                        const give_up_mirror_request&) {
-  const auto& core = *n.node->core();
-  if (!core.has_mirror) return error{errc::not_found, "this node has no mirror"};
+  if (!operate::has_mirror(*n.node)) return error{errc::not_found, "this node has no mirror"};
   mirror.is_given_up = true;
-  core.services->log(log_level::warning, "mirror_given_up");
-  HANSE_CHECK(core.durable->write_and_wait(core, {})); // this commit records it
+  n.node->services().log(log_level::warning, "mirror_given_up");
+  HANSE_CHECK(operate::commit(*n.node)); // this commit records it
   return give_up_mirror_request::reply{};
 }
 

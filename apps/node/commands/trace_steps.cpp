@@ -1,6 +1,6 @@
 #include "hanse/node/commands/trace_steps.hpp"
 
-#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 

@@ -1,9 +1,9 @@
 #include "hanse/node/hosting/engine_host.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/name_bindings.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/config/access_config.hpp"
 #include "hanse/transport/router/router.hpp"

@@ -1,9 +1,9 @@
 #include "hanse/node/hosting/engine_rekeying.hpp"
 
 #include "hanse/actors/base/services.hpp"
+#include "hanse/actors/durable/internal/copies.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
-#include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/node/moves/runtime_moves.hpp"
 #include "hanse/node/objects/failed_messages.hpp"
 #include "hanse/node/objects/remembered_exports.hpp"

@@ -1,6 +1,7 @@
 #include "hanse/node/life/runtime_health.hpp"
 
 #include "hanse/control/http_server.hpp"
+#include "hanse/node/life/engine_metrics.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <caf/actor_system.hpp>
@@ -17,6 +18,7 @@ namespace hanse::app {
 namespace {
 
 constexpr std::chrono::seconds scrape_wait{3}; // for findings; less: a slow examination shows one scrape later
+constexpr std::chrono::milliseconds readiness_wait{500}; // likewise; Kubernetes waits a second for a probe
 
 /// Processor time and memory of this process, under the names that Prometheus' own clients use.
 std::string process_metrics() {
@@ -39,12 +41,6 @@ std::string with_valid_names(std::string text) {
   for (std::size_t at = 0; (at = text.find(gauge, at)) != text.npos;)
     if (text.compare(at += gauge.size(), suffix.size(), suffix) == 0) text.erase(at, suffix.size());
   return text;
-}
-
-std::string metric_label(const char* name, const std::string& value) {
-  std::string text = std::string{name} + "=\"";
-  for (const char c : printable(value)) text += c == '"' || c == '\\' ? std::string{'\\', c} : std::string{c};
-  return text + '"';
 }
 
 /// Returns a sample for each value that the label "node" has in other metrics: findings have the name, and the rest the
@@ -94,7 +90,9 @@ expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::act
   http.Get("/metrics", [&, info = info_metric(config.name, self)](const httplib::Request&, httplib::Response& res) {
     caf::telemetry::collector::prometheus collector;
     const auto text = collector.collect_from(system.metrics());
-    const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait)) : "";
+    const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait)) +
+                                             engine_metrics(config.name, findings.figures(scrape_wait))
+                                       : "";
     res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics() + info + found,
                     "text/plain; version=0.0.4");
   });
@@ -108,10 +106,15 @@ expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::act
   http.Get("/healthz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
     reply(res, life.has_failed() ? "the node has failed; its log says why\n" : silence(), "ok\n");
   });
-  http.Get("/readyz", [&life, &mirror, reply, silence](const httplib::Request&, httplib::Response& res) {
+  http.Get("/readyz", [&life, &mirror, &findings, reply, silence](const httplib::Request&, httplib::Response& res) {
     if (const auto why = mirror.why_commits_wait(); !why.empty())
       return reply(res, ("commits wait for the mirror: " + why + '\n').c_str(), "");
-    reply(res, life.is_ready() ? silence() : "the node is starting or stopping\n", "ready\n");
+    if (const auto* problem = life.is_ready() ? silence() : "the node is starting or stopping\n")
+      return reply(res, problem, "");
+    const auto found = findings.get(readiness_wait);
+    const auto gone =
+        std::ranges::find_if(found, [](const auto& f) { return f.gauges && f.gauges->contains(absent_program_gauge); });
+    reply(res, gone == found.end() ? nullptr : (gone->says + '\n').c_str(), "ready\n");
   });
   if (const auto port =
           server->start(config.metrics.address, config.metrics.port, "choose another one in the configuration");

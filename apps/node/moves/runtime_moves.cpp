@@ -1,11 +1,11 @@
 #include "hanse/node/moves/runtime_moves.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/copies.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
-#include "hanse/actors/turns/internal/copies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/control/engine_file.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/commands/names.hpp"

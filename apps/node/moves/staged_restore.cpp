@@ -2,9 +2,9 @@
 // has [the next part, whether the rows are replacing the data].
 #include "hanse/node/moves/staged_restore.hpp"
 
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine_copies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::app {

@@ -2,10 +2,10 @@
 #include "hanse/node/objects/failed_messages.hpp"
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/durable/internal/copies.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine_data.hpp"
-#include "hanse/actors/turns/internal/copies.hpp"
-#include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
@@ -155,14 +155,13 @@ void await_forwarded_messages(node& n, const identity& engine, const std::set<id
 
 std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine) {
   std::vector<undelivered_messages> all;
-  const auto read_outbox = [&all](internal::turn_machine& machine) -> expected<unit> {
-    if (machine.is_closed()) return errc::engine_down;
-    for (const auto& receiver : machine.outbox().destinations())
-      all.push_back({receiver, machine.outbox().count_to(receiver), machine.causes().followers_at(receiver)});
-    return ok();
-  };
   // The disk of a running engine still has the messages that were delivered in the last second.
-  if (const auto open = n.core()->durable->find(engine); open && internal::with_machine(*open, read_outbox)) return all;
+  if (const auto open = n.core()->durable->find(engine); open && !open->state().is_closed) {
+    const auto machine = open->machine();
+    for (const auto& receiver : machine->outbox().destinations())
+      all.push_back({receiver, machine->outbox().count_to(receiver), machine->causes().followers_at(receiver)});
+    return all;
+  }
   std::map<identity, std::uint64_t> counts;
   has_stored_call(n, engine, [&counts](const envelope& call) {
     ++counts[call.destination];
@@ -217,22 +216,21 @@ expected<std::vector<engine_problems>> troubles_of_engines(node& n) {
     const auto entry = std::ranges::find(running, e.id, &engine_entry::id);
     troubles.name = entry == running.end() || entry->name.empty() ? to_string(e.id) : entry->name;
     HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
-    troubles.has_given_up = !first.empty();
+    troubles.has_dead_letters = !first.empty();
     HANSE_TRY(const auto set_aside, set_aside_messages(n, e.id));
     troubles.has_skipped_events = std::ranges::any_of(set_aside, [](const auto& m) { return m.retry_number != 0; });
     troubles.used_bytes = e.bytes;
-    const auto read_machine = [&troubles, &e](internal::turn_machine& machine) -> expected<unit> {
-      troubles.quota_bytes = machine.quota_bytes();
-      troubles.resharding = machine.moves().check_siblings();
-      troubles.missing_causes = machine.missing_causes();
-      std::ranges::copy(machine.causes().awaited(), std::back_inserter(troubles.missing_causes));
-      troubles.owners = machine.doubts().owners();
+    if (const auto open = n.core()->durable->find(e.id)) {
+      const auto machine = open->machine();
+      troubles.quota_bytes = machine->quota_bytes();
+      troubles.resharding = machine->moves().check_siblings();
+      troubles.missing_causes = machine->missing_causes();
+      std::ranges::copy(machine->causes().awaited(), std::back_inserter(troubles.missing_causes));
+      troubles.owners = machine->doubts().owners();
       std::erase(troubles.owners, e.id);
-      HANSE_TRY(const auto askers, machine.doubts().awaited_askers());
+      HANSE_TRY(const auto askers, machine->doubts().awaited_askers());
       troubles.awaited_askers.assign(askers.begin(), askers.end());
-      return ok();
-    };
-    if (const auto open = n.core()->durable->find(e.id)) HANSE_CHECK(internal::with_machine(*open, read_machine));
+    }
     HANSE_TRY(troubles.retired_receivers, internal::retired_receivers_of(*n.core(), e.id));
     HANSE_TRY(troubles.failed, failed_objects(n, e.id, 0, 1));
     HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, workflows_examined));

@@ -48,7 +48,7 @@ std::optional<internal::resharding_state> spread_of(node& n, const identity& eng
 /// What a durable engine cannot get on with by itself.
 struct engine_problems {
   std::string name; ///< its identity if it does not run
-  bool has_given_up = false;
+  bool has_dead_letters = false;
   bool has_skipped_events = false;               ///< that were set aside, and can still be retried
   std::uint64_t used_bytes = 0, quota_bytes = 0; ///< the quota is 0 if it does not run
   std::vector<failed_object> failed;             ///< the oldest one, if any

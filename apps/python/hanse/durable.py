@@ -320,6 +320,8 @@ class DurableEngine(Engine):
                 try:
                     commit: Line = {"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message))}
                     self._handlers.check_names(self._context._unchecked_names, "a subscription or a grant")
+                    if "start" in message:
+                        commit["handlers"] = self._handlers.names()
                     if "start" in message and self._handlers.refuses_late_requests:
                         commit["refuses_late"] = True
                     if message.get("brings_objects"):

@@ -59,11 +59,11 @@ class Engine:
         earlier = named.get(name)
         if earlier and earlier._link is link:
             earlier._stop()
-        key: Line = {"name": name} if name else {"seed": secrets.token_bytes(32)}
+        key: Line = {"name": name} if name else {} if "seed" in options else {"seed": secrets.token_bytes(32), "temporary": True}
         described = (DESCRIPTION_PROTOCOL,) if 0 < len(self.protocols) < PROTOCOLS_MAX else ()
-        request = {"command": "host_engine", "protocols": self.protocols + described, "msgpack": True, **key, **options}
-        self._is_lasting = bool(name or "seed" in options)  # the program's next run has the same identity
-        is_successor = bool(earlier and (earlier._is_stopped or earlier._announcement and earlier._failure))
+        request = {"command": "host_engine", "protocols": self.protocols + described, "msgpack": True,
+                   "handlers": self._handlers.names(), **key, **options}
+        is_successor = "take_over" in options or bool(earlier and (earlier._is_stopped or earlier._announcement and earlier._failure))
         self._hosting = link.loop.create_task(self._host(request, is_successor))
         self._hosting.add_done_callback(lambda _: self._end())
         if name:
@@ -165,6 +165,7 @@ class Engine:
             while True:
                 session = await self._open(request, is_successor)
                 self._announcement = session.announced.result()
+                request.pop("take_over", None)  # after a restart of the node, the engine may belong to a later program
                 self._settled.set()
                 await asyncio.wait([session.channel.ended])
                 self._settled.clear()

@@ -65,6 +65,9 @@ class Handlers:
         self.refuses_late_requests = getattr(state, "refuses_late_requests", False) is True
         self._shedder = deadlines.LoadShedder() if self.refuses_late_requests else None
 
+    def names(self) -> list[str]:
+        return [name for name in self._by_name if name != "__call__"]
+
     def that_await(self) -> list[str]:
         return [name for name, handler in self._by_name.items() if handler.awaits]
 

@@ -122,15 +122,20 @@ class Node(Administration):
         return [e for e in await self._link.list_all("engines", "engines") if e["local"] or e["protocols"]]
 
     def engine(self, *protocols: str, name: str = "", key: Key | None = None, serves: Iterable[Domain | str] = (),
-               callers: Any = None, handler_callers: Any = None, secret: str | None = None) -> Callable[[Any], Engine]:
+               callers: Any = None, handler_callers: Any = None, secret: str | None = None,
+               take_over: bool = False) -> Callable[[Any], Engine]:
         """Makes an engine of a class, as a decorator, or of an object. Its public methods answer calls and get the caller's
         identity first. `await` the engine until other nodes can reach it.
 
         With a `name`, it keeps its identity, and replaces the engine that this program has made here under that name. An
         engine without a name may have the identity of a `key`. It also takes calls to the domains that it `serves`.
         `callers` and `handler_callers` say who may call it, as in a node's configuration. A name keeps its rules until others
-        replace them. Once it was used with a `secret`, other programs at this node need that secret to take it."""
-        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret), seed=key.seed if key else None)
+        replace them. Once it was used with a `secret`, other programs at this node need that secret to take it.
+
+        With `take_over`, this program replaces one that runs the engine now, and calls wait meanwhile. That needs the
+        engine's secret, or the node's control.sock if it has none."""
+        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret),
+                           seed=key.seed if key else None, take_over=take_over or None)
 
         def host(handlers: Any) -> Engine:
             state = handlers() if inspect.isclass(handlers) else handlers
@@ -141,12 +146,12 @@ class Node(Administration):
     def durable_engine(self, *protocols: str, name: str, serves: Iterable[Domain | str] = (), callers: Any = None,
                        handler_callers: Any = None, secret: str | None = None,
                        peers: Mapping[str, Any] | None = None,
-                       store_quota_bytes: int | None = None) -> Callable[[Callable[[Context], Any]], Engine]:
+                       store_quota_bytes: int | None = None, take_over: bool = False) -> Callable[[Callable[[Context], Any]], Engine]:
         """Like `engine`, for a class whose constructor takes a `Context`. All that a handler stores and sends commits
         together with its answer. If it raises, that is undone, and the class is constructed again. `peers` has
         identities by name, for `Context.peers`. The engine may store `store_quota_bytes`, by default 1 GiB."""
         options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret),
-                           store_quota_bytes=store_quota_bytes)
+                           store_quota_bytes=store_quota_bytes, take_over=take_over or None)
         if peers and not isinstance(peers, Mapping):
             raise BadType("bad_type", f"peers is a dict of identities by name, not a {type(peers).__name__}")
         known = {peer: str(getattr(engine, "identity", engine)) for peer, engine in sorted((peers or {}).items())}

@@ -62,6 +62,11 @@ class Conversation:
         self._calls = questions
         self._options = options
 
+    def safe_to_repeat(self) -> Conversation:
+        """Declares that these calls do no harm if they are handled several times. After an exception, a doubt or an error that may
+        pass, each is then sent again with growing pauses, until it has another outcome or the wait is over."""
+        return Conversation(self._asker, [{**call, "safe_to_repeat": True} for call in self._calls], self._options)
+
     def then(self, handler: Callable[..., Any], *arguments: Any, timeout: float | None = None) -> None:
         """Names the method that runs exactly once when the wait is over. It takes the object, these arguments, and for each
         durable call its result or a `Failure`. A call that is still open after `timeout` seconds, or after seven days, is

@@ -50,7 +50,6 @@ class OwnEngine(Addressed, Protocol):
     _routes: Routes
     _failure: Error | None
     _is_stopped: bool
-    _is_lasting: bool
 
     def __await__(self) -> Generator[Any, None, object]: ...
 
@@ -111,7 +110,7 @@ class Remote:
         try:
             body = self._pack(values, handler)
             caller = self._caller()
-            key = self._checked_key(caller) if self._idempotency_key is not None else None
+            key = self._checked_key() if self._idempotency_key is not None else None
             route = caller._routes.known(self) or await caller._routes.to(self, caller)
         except Error as e:
             raise unsent(e) from e.__cause__
@@ -151,14 +150,11 @@ class Remote:
         traces.join(call)
         return call
 
-    def _checked_key(self, caller: OwnEngine) -> int:
-        """Returns the idempotency key. Raises `Error` if it would not protect a call."""
+    def _checked_key(self) -> int:
+        """Returns the idempotency key. Raises `Error` if it is no such key."""
         key = self._idempotency_key
         if not isinstance(key, int) or isinstance(key, bool) or not 1 <= key <= IDEMPOTENCY_KEY_MAX:
             raise BadValue("bad_value", f"the idempotency key is {key!r}; give a whole number from 1 to 2**63 - 1")
-        if not caller._is_lasting:
-            raise Error("bad_config", "an idempotency key needs a caller that is the same after a restart; make one with "
-                                      '`shop = await node.engine(name="shop")(object())`, and call through `shop.remote(…)`')
         return key
 
 

@@ -4,7 +4,7 @@
 // Candidates are compared by the first of these criteria in which they differ:
 //
 //   1. whether they can take the message: an engine for the protocol, no refusal just now, a node that can be dialled
-//   2. whether they answer: not paused after failures, not stalled
+//   2. whether they answer: in a domain, a version as new as the message's; then not paused after failures, not stalled
 //   3. on this node, then connected
 //   4. higher trust
 //   5. no bad reputation, in steps of 100

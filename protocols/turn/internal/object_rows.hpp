@@ -12,6 +12,7 @@
 //                             'r'           the last postponed message that was tried again since the state changed
 //   row_kind::workflow, number          a workflow_row, so that an answer finds its object
 //   row_kind::outcome, number, index        a question_outcome
+//   row_kind::outcome, number, count + index   [protocol, body] of a durable call that is safe to repeat
 #pragma once
 
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
@@ -63,13 +64,19 @@ expected<object_head> decode_object_head(byte_view value);
 
 struct workflow_row {
   enum class stage : std::uint8_t { waits, has_enough, was_ended, timed_out };
-  enum class heard : std::uint8_t { nothing, answer, error };
+  enum class heard : std::uint8_t { nothing, answer, error, error_until_repeat };
 
   std::string key;
   std::uint32_t enough = 0; ///< 0: all outcomes
   stage at = stage::waits;
   std::vector<identity> asked = {};
   std::vector<heard> outcomes = {}; ///< one for each of `asked`
+  time_ms timeout_at_ms = 0;        ///< 0 unless a call is safe to repeat, and then the timer may be due earlier
+  time_ms pause_ms = 0;             ///< before the next repetition
+
+  bool is_open(std::size_t i) const {
+    return outcomes[i] == heard::nothing || outcomes[i] == heard::error_until_repeat;
+  }
 
   /// Whether further outcomes would not change the decision.
   bool is_complete() const;

@@ -11,7 +11,7 @@
 // itself. turn_fates.hpp says what becomes of an input whose turn fails.
 //
 // turn_inputs has what waits for a turn, open_turn the turn itself, and turn_sender all that leaves the engine.
-// actors/turns/durable_engine.hpp runs the machine in a node, and describes the functions that have no comment here.
+// actors/durable/internal/durable_engine.hpp runs the machine in a node.
 #pragma once
 
 #include "hanse/crypto/random.hpp"
@@ -32,9 +32,12 @@ public:
 
   expected<unit> load();
   void describe(engine_entry& entry);
-  void start();
-  void pause();
-  void close();
+  void start(); ///< lets turns begin, and sends what is unsent; call it when the router has the engine
+  void pause(); ///< lets no more turns begin
+  void close(); ///< undoes an open turn, while finished turns still commit; idempotent
+
+  /// Stops an engine that must not go on. An open turn is undone, and nothing more commits or leaves. The router
+  /// releases the engine as in a move, so the senders of reliable messages keep them.
   void halt(const error& why);
 
   /// The engine has ended. The machine refuses all messages, and closes itself when it has delivered those that are
@@ -43,6 +46,9 @@ public:
 
   /// Takes back `finish` for the engine's next incarnation. Returns false if the machine is not finishing.
   bool revive(std::uint64_t quota_bytes);
+
+  /// Forgets what the last host of the handlers has set. Precondition: no turn is open.
+  void replace_host(std::uint64_t quota_bytes);
 
   // --- inputs and outputs ---
 
@@ -53,6 +59,7 @@ public:
   void count_restores_of_node(std::uint64_t count) { doubts_.count_restores_of_node(count); }
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
+  /// Calls `action` when nothing that is queued now waits for its turn any more, nor an event of `topic` for room.
   void after_queued(turn_action action, const identity& topic = {}) { inputs_.after_queued(std::move(action), topic); }
   void settle(std::vector<answer> outcomes) { sender_.settle(std::move(outcomes)); }
   void committed(bool is_durable);
@@ -63,20 +70,30 @@ public:
 
   // --- turns ---
 
+  /// Begins the turn of the next message, due timer or event that has arrived before `before`. Repeated messages are
+  /// left out. A timer is a one-way message from the engine itself. The destination of an event is its topic.
   std::optional<inbound> begin_next(std::uint64_t before = UINT64_MAX);
+
+  /// Begins a turn without a message. Returns false if one is open, or the engine is paused or closed.
   bool begin();
+
+  /// Ends the turn. Its messages leave when it is durable. After an error, call `abort`.
+  /// Errors: `table_full` (too many unsent messages), `cancelled` (closed), and that of `spoil`.
   expected<unit> commit();
+
+  /// Undoes the turn. With `may_retry`, a reliable message, timer or event comes again, up to turn_tries_max times in
+  /// all. Then it is set aside, and its sender gets `why`. Requests that earlier turns left open end `in_doubt`.
   void abort(const error& why, bool may_retry);
-  void flush();
+  void flush(); ///< begins a commit now, although more messages are queued
 
   // --- in a turn ---
 
-  expected<const turn_rows*> rows() const; ///< to scan them
-  expected<bytes> get(std::string_view key);
-  expected<unit> put(std::string_view key, bytes value);
+  expected<const turn_rows*> rows() const;               ///< to scan them
+  expected<bytes> get(std::string_view key);             ///< empty if there is no value
+  expected<unit> put(std::string_view key, bytes value); ///< an empty value erases the key
   expected<unit> set_timer(std::string_view name, time_ms delay_ms, byte_view body);
   expected<unit> cancel_timer(std::string_view name);
-  expected<bool> subscribe(const identity& topic, time_ms since_ms);
+  expected<bool> subscribe(const identity& topic, time_ms since_ms); ///< returns whether it had subscribed
   expected<unit> unsubscribe(const identity& topic);
   expected<turn_inputs*> inputs(); ///< for the engine's places in topics
 
@@ -86,6 +103,8 @@ public:
   expected<unit> put_child(const identity& child, const child_row& row);
   expected<std::optional<child_row>> child(const identity& child) const;
   expected<turn_objects*> objects();
+  bool is_turn_of_object() const { return check_turn() && objects_.has_turn(); }
+  bool keeps_message() const { return check_turn() && objects_.keeps_message(); } ///< a later turn answers it
   key_moves& moves() noexcept { return moves_; } ///< handlers open their objects through it
   const envelope* message() const noexcept { return turn_ && turn_->input ? &turn_->input->in.message : nullptr; }
   trace_context trace_of_turn() const { return turn_ ? traces_.context_of(*turn_) : trace_context{}; }
@@ -97,12 +116,15 @@ public:
   expected<bool> skip();
   expected<unit> on_dead_letter(byte_view body);
   expected<unit> take_dead_letter(std::uint64_t number, bool sends_again);
-  void send(post message);
-  void defer(turn_action action);
-  void set_result(const stream_ref& message, errc result);
+  void send(post message);        ///< a reliable one is part of the commit, and is repeated until it has an outcome
+  void defer(turn_action action); ///< runs after the commit, in any thread
+  void set_result(const stream_ref& message, errc result); ///< for the sender of a reliable one-way message
+
+  /// The turn's message fits no handler. It is set aside if it is a timer or a reliable event, or comes from a
+  /// durable engine. An event that names a handler is meant for the engine, so it becomes a dead letter.
   void set_unreadable(const error& why, bool is_named_event = false);
   void set_refused(const envelope& stored, const error& why); ///< its handler has returned an error
-  void spoil(error why);
+  void spoil(error why);                                      ///< makes `commit` fail
 
   /// Sets the outcome of the turn's request in case the turn is undone. None: the engine's program has not said.
   /// Otherwise it is `unhandled` if the turn has lacked quota, and `failed` for any other error.
@@ -214,9 +236,10 @@ private:
                        [this](const error& why) { halt(why); }, [this] { flush(); },
                        [this](auto task) { maintenance_.emplace_back([task](turn_machine&) { return task(); }); }}};
   turn_timers timers_{state_, inputs_, now_us_};
-  workflows waits_{rows_,   state_,
-                   timers_, sender_.outbox(),
-                   now_us_, [this](post p, std::string_view key) { send_first(std::move(p), key); }};
+  workflows waits_{
+      rows_, state_, timers_, sender_.outbox(), now_us_, config_.exception, [this](post p, std::string_view key) {
+        send_first(std::move(p), key);
+      }};
   turn_objects objects_{
       rows_, header_, state_, timers_, waits_, now_us_, config_.limits.postponed_messages, [this](post p) {
         send(std::move(p));

@@ -7,6 +7,9 @@
 // calls also leave the outbox, and the continuation waits a moment for the word of the asked engines. Otherwise it is a
 // parting.
 //
+// A durable call that is safe to repeat is stored, and is sent again after an error that may pass. The timer is then
+// brought forward to the end of a pause.
+//
 // A backup can lack an answer that its engine had taken. So an engine inquires after its accepted durable calls when it
 // starts, and then ever more rarely.
 #pragma once
@@ -20,16 +23,18 @@ namespace hanse::internal {
 /// How long a continuation waits for the answers to its recalls: a quarter of its wait so far, within these bounds.
 inline constexpr time_ms recall_wait_min_ms = 250, recall_wait_max_ms = 5000;
 inline constexpr time_ms inquiry_pause_min_ms = 5000, inquiry_pause_max_ms = 3'600'000; ///< it doubles with each round
+inline constexpr time_ms repeat_pause_min_ms = 100, repeat_pause_max_ms = 60'000; ///< it doubles with each repetition
 inline constexpr std::size_t deaf_engines_max = 1024;
 
 /// All functions write to the open turn, and can fail with the errors of the disk. Not thread-safe.
 class workflows {
 public:
   /// `send_first` puts a message of the object with this key before all others of the open turn.
+  /// `exception` is the fault of a handler that has thrown.
   workflows(turn_rows& rows, engine_state& state, turn_timers& timers, audited_outbox& outbox, const time_us& now,
-            std::function<void(post, std::string_view key)> send_first)
-      : rows_(rows), state_(state), timers_(timers), outbox_(outbox), now_us_(now), send_first_(std::move(send_first)) {
-  }
+            const fault_body& exception, std::function<void(post, std::string_view key)> send_first)
+      : rows_(rows), state_(state), timers_(timers), outbox_(outbox), now_us_(now), exception_(exception),
+        send_first_(std::move(send_first)) {}
 
   /// Stores a workflow of the object `continuation.key`, and returns its durable calls.
   /// Errors: `bad_value`, `too_long`.
@@ -65,13 +70,16 @@ private:
     workflow_row row;
     std::size_t stored_size = 0;
 
+    std::string call_key(std::size_t index) const { return outcome_key(number, row.asked.size() + index); }
     std::string timer() const { return object_timer(row.key, object_part::conversation, sortable(number)); }
   };
 
   time_ms now() const noexcept { return now_us_ / 1000; }
   expected<open_workflow> load(std::uint64_t number) const;
   void store(const open_workflow& c);
-  void put_outcome(open_workflow& c, std::size_t index, const question_outcome& outcome);
+  expected<unit> put_outcome(open_workflow& c, std::size_t index, question_outcome outcome);
+  expected<unit> plan_repeat(open_workflow& c, std::size_t index, const fault_body& fault);
+  expected<unit> repeat(open_workflow c, byte_view continuation);
   bool follow_open_calls(const open_workflow& c, durable_call_notice what);
   expected<unit> withdraw(open_workflow c, workflow_row::stage why, byte_view continuation);
   expected<std::vector<question_outcome>> erase(const open_workflow& c);
@@ -81,6 +89,7 @@ private:
   turn_timers& timers_;
   audited_outbox& outbox_;
   const time_us& now_us_;
+  const fault_body& exception_;
   const std::function<void(post, std::string_view key)> send_first_;
   std::set<identity> deaf_engines_; ///< they are not durable
 

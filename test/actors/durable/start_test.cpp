@@ -125,10 +125,24 @@ TEST_CASE("a durable engine does not start empty because its node has got anothe
   CHECK(runs.deposit(disk, {.name = "savings"}) == "200");
 }
 
+TEST_CASE("a durable engine does not start empty because its options have lost or gained a key") {
+  real_runs runs;
+  const auto& disk = runs.folder;
+  const auto key = key_pair::generate(runs.random);
+  CHECK(runs.deposit(disk, {.name = "savings", .key = key}) == "100");
+  CHECK(mentions(runs.deposit(disk, {.name = "savings"}), "give it its earlier key again"));
+  CHECK(runs.deposit(disk, {.name = "savings", .key = key}) == "200");
+  CHECK(runs.deposit(disk, {.name = "checking"}) == "100");
+  CHECK(mentions(runs.deposit(disk, {.name = "checking", .key = key_pair::generate(runs.random)}),
+                 "without a key again"));
+  REQUIRE(erase_engine_data(*node::start(runs.system, {.data_dir = disk}).value(), key.identity()));
+  CHECK(runs.deposit(disk, {.name = "savings"}) == "100");
+}
+
 TEST_CASE("the data of an engine whose key is forgotten stays, and can be copied to another key") {
   real_runs runs;
   const auto& disk = runs.folder;
-  CHECK(runs.deposit(disk, {.name = "savings", .key = key_pair::generate(runs.random)}) == "100");
+  CHECK(runs.deposit(disk, {.key = key_pair::generate(runs.random)}) == "100");
   const auto key = key_pair::generate(runs.random);
   {
     const auto n = node::start(runs.system, {.data_dir = disk}).value();

@@ -598,12 +598,12 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
   const auto core = w["a"].core();
   const auto topic = w.key("topic").identity();
   const auto engine = *durable_engine::open(core, {.key = w.key("engine a")});
-  engine->start();
-  REQUIRE(engine->begin());
-  REQUIRE(engine->subscribe(topic, 0));
-  REQUIRE(engine->commit());
+  engine->machine()->start();
+  REQUIRE(engine->machine()->begin());
+  REQUIRE(engine->machine()->subscribe(topic, 0));
+  REQUIRE(engine->machine()->commit());
   std::uint64_t missed = 0, seq = 0;
-  const auto listener = caf::actor_cast<topic_listener_actor>(internal::make_event_sink(*core, engine, "a"));
+  const auto listener = caf::actor_cast<topic_listener_actor>(internal::make_event_sink(engine, "a"));
   const shared_bytes body{bytes((1 << 20) - 1024)};
   const auto events = [&](std::size_t count) {
     std::vector<topic_delivery> all;
@@ -612,7 +612,7 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
   };
   const auto take_all = [&] {
     std::size_t turns = 0;
-    while (const auto in = engine->begin_next()) {
+    while (const auto in = engine->machine()->begin_next()) {
       if (in->message.protocol == internal::gap_protocol()) {
         const auto gap = *internal::read_gap(in->message);
         CHECK(gap.reason == gap_reason::too_slow);
@@ -620,7 +620,7 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
       } else {
         ++turns;
       }
-      REQUIRE(engine->commit());
+      REQUIRE(engine->machine()->commit());
     }
     w.run_for(100);
     return turns;
@@ -635,7 +635,7 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
   w.run_for(1000);
   CHECK(take_all() == 64);
   CHECK(missed == 36);
-  engine->close();
+  engine->machine()->close();
 }
 
 } // namespace durable_test

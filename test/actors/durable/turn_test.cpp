@@ -1,7 +1,7 @@
 // Turns of durable engines: what a crash, an exception or a move leaves of them.
 #include "actors/durable/scripted.hpp"
 
-#include "hanse/actors/engine/gateways/sender_numbers.hpp"
+#include "hanse/protocols/routing/sender_numbers.hpp"
 
 #include <cstring>
 

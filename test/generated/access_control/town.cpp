@@ -1,6 +1,6 @@
 #include "generated/access_control/town.hpp"
 
-#include <hanse/actors/turns/internal/engine_rows.hpp>
+#include <hanse/actors/durable/internal/engine_rows.hpp>
 #include <hanse/lab/world/disk.hpp>
 #include <hanse/protocols/topics/named_topic.hpp>
 

@@ -20,3 +20,7 @@ hanse_compile_quickly(contract_fates_engine)
 add_test(NAME contract_fates COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
   ../../generated/call_contract/fates_test.py $<TARGET_FILE:contract_fates_engine>)
 set_tests_properties(contract_fates PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)
+
+add_test(NAME contract_operations COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../generated/call_contract/operations_test.py $<TARGET_FILE:contract_engines>)
+set_tests_properties(contract_operations PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)

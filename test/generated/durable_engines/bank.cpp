@@ -1,8 +1,8 @@
 #include "generated/durable_engines/bank.hpp"
 
+#include <hanse/actors/durable/internal/holdings.hpp>
 #include <hanse/actors/engine_copies.hpp>
 #include <hanse/actors/given_up.hpp>
-#include <hanse/actors/turns/internal/holdings.hpp>
 #include <hanse/crypto/internal/large_buffers.hpp>
 #include <hanse/transport/router/router.hpp>
 

@@ -7,12 +7,13 @@
 #include "kit/temporary_directory.hpp"
 
 #include <hanse/actors/base/internal/ask.hpp>
+#include <hanse/actors/base/internal/sinks.hpp>
+#include <hanse/actors/durable/internal/durable_engines.hpp>
+#include <hanse/actors/durable/internal/engine_rows.hpp>
+#include <hanse/actors/durable/internal/holdings.hpp>
 #include <hanse/actors/engine/handles/handle_table.hpp>
 #include <hanse/actors/node_parts.hpp>
 #include <hanse/actors/objects.hpp>
-#include <hanse/actors/turns/internal/durable_engines.hpp>
-#include <hanse/actors/turns/internal/engine_rows.hpp>
-#include <hanse/actors/turns/internal/holdings.hpp>
 #include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/lab/world/disk.hpp>
 #include <hanse/lab/world/tiny_limits.hpp>

@@ -3,8 +3,8 @@
 #include "generated/generator.hpp"
 #include "generated/workflows/halls.hpp"
 
+#include <hanse/actors/durable/internal/holdings.hpp>
 #include <hanse/actors/given_up.hpp>
-#include <hanse/actors/turns/internal/holdings.hpp>
 #include <hanse/lab/world/disk.hpp>
 #include <hanse/transport/router/router.hpp>
 

@@ -1,0 +1,92 @@
+// What the program `hanse` needs of a node beyond the interface for users. With port.hpp, this is all that its clients
+// and commands reach. Most of these functions wait, so actors must not call them. This header is not installed.
+#pragma once
+
+#include "hanse/actors/base/internal/log_losses.hpp"
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/blocks/block_database.hpp"
+#include "hanse/actors/carriers/spool_directory.hpp"
+#include "hanse/actors/durable/internal/holdings.hpp"
+#include "hanse/actors/durable/internal/last_answers.hpp"
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/actors/parts/internal/content_files.hpp"
+#include "hanse/actors/sockets/internal/socket_gauge.hpp"
+#include "hanse/actors/topics/event_content.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/protocols/routing/engine_address.hpp"
+
+namespace hanse::operate {
+
+/// Lets the other fibers of this thread run while a call to the node waits. `waker` returns a function by which any
+/// thread ends the `pause` of the calling fiber.
+void wait_as_fiber(std::function<void()> (*waker)(), void (*pause)());
+
+// --- the disk ---
+
+expected<unit> await_store(const node& n); ///< until all that the node's actors have stored is durable
+expected<unit> commit(const node& n);      ///< the same for durable engines
+bool has_mirror(const node& n);
+void make_room_for_deleting(const node& n); ///< also on a full disk
+
+/// Commits, and then reads all rows as they are at one moment.
+expected<unit> read_database(const node& n, const std::function<expected<unit>(const std::vector<record>&)>& take);
+
+// --- stopping ---
+
+expected<unit> retire(const node& n); ///< tells other nodes that the engines of this one end
+expected<std::size_t> count_open_requests(node& n);
+
+/// Lets each durable engine finish what it has queued, and begin no later turn. Returns these engines.
+expected<std::set<identity>> pause_after_queued(node& n);
+bool has_turns_left(const node& n, const identity& engine);
+
+/// Stops the turns of a durable engine, and waits for their commits. Returns false if no such engine runs.
+bool stop_turns(const node& n, const identity& engine);
+
+// --- engines ---
+
+expected<engine_entry> hosted_engine(const node& n, const identity& engine); ///< error: `not_found`
+
+/// Prepares the rules of an engine in a program. Error: `bad_config` (an unknown group).
+expected<std::shared_ptr<const engine_access>> access_of(const node& n, access_rules rules, const identity& engine,
+                                                         const std::vector<identity>& serves);
+
+bool has_default_rule(const node& n);
+
+std::uint64_t count_unsent(const node& n, const identity& engine); ///< in the outbox of a durable engine that runs
+
+/// Counts the workflows on the disk, but at most `workflows_counted_max`. More: each scrape of the metrics takes
+/// longer.
+inline constexpr std::size_t workflows_counted_max = 100'000;
+expected<std::uint64_t> count_workflows(const node& n, const identity& engine);
+
+// --- other nodes ---
+
+bool has_forgotten(const node& n, const identity& peer);
+expected<route> route_to(const node& n, const identity& destination);
+expected<std::vector<internal::missing_cause>> missing_causes(const node& n);
+
+/// Answers the requests of a protocol between nodes. `admit` must not wait. Each `answer` runs in a thread of its own.
+expected<unit> serve_in_background(node& n, const std::string& protocol,
+                                   std::function<expected<unit>(const identity& caller)> admit,
+                                   std::function<bytes(const envelope&)> answer);
+
+/// Connects to the node of an engine's address. Errors: those of parse_engine_address.
+expected<identity> dial_engine(const node& n, std::string_view address);
+
+/// The same for an address that counts as advertised by another node. Error: `permission_denied`.
+expected<unit> dial_for_program(const node& n, const engine_address& where);
+
+// --- domains and topics ---
+
+std::uint8_t level_of(const node& n, const identity& domain, const identity& member); ///< see node_core for these four
+identity node_of(const node& n, const identity& sender);
+std::uint64_t member_changes(const node& n);
+std::vector<node_core::place_in_domain> places_of(const node& n, const identity& member);
+
+expected<unit> renew_topic(const node_parts& n, const bytes& advert); ///< also if it was removed
+
+/// Returns the adverts of all topics that the node has stored, also of removed ones.
+expected<std::vector<topic_advert>> stored_topic_adverts(const node& n);
+
+} // namespace hanse::operate
