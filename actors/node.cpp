@@ -292,6 +292,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   core->services = std::make_shared<node_services>(system, self, options.log, std::move(options.sink),
                                                    std::move(tuning.environment));
   core->services->on_fatal = std::move(options.on_fatal);
+  if (options.limits.memory_bytes != 0) core->services->unsent_answer_bytes_max = options.limits.memory_bytes / 4;
   const auto withdraw = [](internal::node_metrics* metrics) { metrics->withdraw(); };
   std::unique_ptr<internal::node_metrics, decltype(withdraw)> unless_started{&core->services->counters.metrics()};
 

@@ -252,7 +252,9 @@ public:
   std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
   std::atomic<bool> has_direct_handles{false}; ///< `remote` has returned an actor of this node itself
   const identity self;
-  std::function<void(const error&)> on_fatal; ///< set before the actors start
+  std::function<void(const error&)> on_fatal;       ///< set before the actors start
+  std::size_t unsent_answer_bytes_max = SIZE_MAX;   ///< likewise
+  std::atomic<std::size_t> unsent_answer_bytes = 0; ///< of the answers that are leaving in pieces
   const std::shared_ptr<internal::supervisor> supervisor;
   internal::clock_watch jumps;
   std::shared_ptr<internal::expiry_clock> expiry;

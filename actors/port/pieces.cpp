@@ -206,7 +206,16 @@ void post_in_pieces(const piece_outlet& outlet, post p, std::function<void(const
 void answer_in_pieces(const piece_outlet& outlet, const identity& engine, const envelope& request,
                       std::optional<call_header> header, bytes results,
                       std::function<void(post, compat::host_type*)> done) {
-  auto proceed = [engine, request, named = header.value_or(call_header{}), size = results.size(),
+  // Nothing slows a handler down while its earlier answers wait for a slow caller.
+  if (outlet.services->unsent_answer_bytes >= outlet.services->unsent_answer_bytes_max) {
+    const error full{errc::queue_full, "large answers that wait for their callers fill their share of the node's "
+                                       "memory; make fewer such calls at once, or raise limits.memory_bytes there"};
+    return done(fault_post(engine, request, lost_answer(full)), nullptr);
+  }
+  outlet.services->unsent_answer_bytes += results.size();
+  const auto held = make_credit(
+      [services = outlet.services, size = results.size()](std::uint32_t) { services->unsent_answer_bytes -= size; });
+  auto proceed = [engine, request, named = header.value_or(call_header{}), size = results.size(), held,
                   done = std::move(done)](expected<reference> transfer, compat::host_type* later) mutable {
     if (!transfer)
       return done(fault_post(engine, request, lost_answer(error_of_pieces(transfer.error(), size))), later);

@@ -3,14 +3,16 @@
 import asyncio
 import collections
 import json
+import os
 import pathlib
+import signal
 import time
 import unittest
 from typing import Any
 
 import hanse
 import msgpack
-from kit import PUBLIC, NodeTest, is_sanitized
+from kit import PUBLIC, NodeTest, is_sanitized, wait_for
 
 MIB = 1 << 20
 BOUND = 128 * MIB
@@ -145,6 +147,31 @@ class Bound(NodeTest):
         reports = self.node.remote(await self.reports_elsewhere(), "reports/1.0", timeout=60)
         outcomes = await asyncio.gather(*(reports.ponder(bytes(8 * MIB)) for _ in range(24)), return_exceptions=True)
         self.assertEqual({o.code if isinstance(o, hanse.Error) else o for o in outcomes}, {None, "queue_full"})
+
+    async def test_large_answers_to_a_stalled_node_are_dropped_beyond_their_share(self) -> None:
+        turns: list[asyncio.Event] = []
+
+        class LateReports:
+            async def report(self, caller: str) -> bytes:
+                turns.append(turn := asyncio.Event())
+                await turn.wait()
+                return bytes(8 * MIB)
+
+        other = await self.start("b")
+        await self.meet(self.node, other)
+        engine = await self.node.engine("reports/1.0", name="reports")(LateReports)
+        reports = other.remote(engine.identity, "reports/1.0", timeout=60)
+        calls = asyncio.gather(*(reports.report() for _ in range(20)), return_exceptions=True)
+        await wait_for(lambda: len(turns) == 20)
+        pid = (await other.status())["pid"]
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            for turn in turns:
+                turn.set()
+                await asyncio.sleep(0.2)
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        self.assertEqual({o.code if isinstance(o, hanse.Error) else len(o) for o in await calls}, {8 * MIB, "in_doubt"})
 
     async def test_the_number_of_clients_follows_the_bound(self) -> None:
         for _ in range(BOUND // (MIB // 2)):
