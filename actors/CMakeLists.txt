@@ -5,6 +5,11 @@ hanse_layer(actors
   USES_PRIVATE SQLite3::SQLite3 ${CMAKE_DL_LIBS})
 target_link_libraries(hanse_actors PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # only headers
 
+# Clang checks the locks of base/locks.hpp. A newer Clang's findings must not keep users from building the libraries.
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  target_compile_options(hanse_actors PRIVATE -Wthread-safety $<$<BOOL:${HANSE_BUILD_TESTS}>:-Werror=thread-safety>)
+endif()
+
 if(HANSE_TYPE_ID_START)
   target_compile_definitions(hanse_actors PUBLIC HANSE_TYPE_ID_START=${HANSE_TYPE_ID_START})
 endif()

@@ -20,7 +20,7 @@ void write_name_binding(const node_core& core, const std::string& name, bytes va
 
 expected<unit> internal::load_name_bindings(const node_core& core) {
   HANSE_TRY(const auto records, ask<std::vector<record>>(core, core.store, load_atom_v, name_binding_table));
-  const std::lock_guard guard{core.catalog->bindings_mutex};
+  const internal::mutex_lock guard{core.catalog->bindings_mutex};
   for (const auto& r : records) {
     auto& binding = core.catalog->bindings[std::string{as_text(r.key)}];
     msgpack_reader in{r.value};
@@ -32,7 +32,7 @@ expected<unit> internal::load_name_bindings(const node_core& core) {
 
 std::optional<name_binding> binding_of(node& n, const std::string& name) {
   auto& catalog = *n.core()->catalog;
-  const std::lock_guard guard{catalog.bindings_mutex};
+  const internal::mutex_lock guard{catalog.bindings_mutex};
   const auto found = catalog.bindings.find(name);
   return found == catalog.bindings.end() ? std::nullopt : std::optional{found->second};
 }
@@ -40,14 +40,14 @@ std::optional<name_binding> binding_of(node& n, const std::string& name) {
 void bind_name(node& n, const std::string& name, const name_binding& binding) {
   if (name.empty()) return;
   auto& catalog = *n.core()->catalog;
-  const std::lock_guard guard{catalog.bindings_mutex};
+  const internal::mutex_lock guard{catalog.bindings_mutex};
   if (std::exchange(catalog.bindings[name], binding) != binding)
     write_name_binding(*n.core(), name, internal::encode_array(binding.node, binding.engine));
 }
 
 void unbind_names(node& n, const identity& engine_or_node) {
   auto& catalog = *n.core()->catalog;
-  const std::lock_guard guard{catalog.bindings_mutex};
+  const internal::mutex_lock guard{catalog.bindings_mutex};
   std::erase_if(catalog.bindings, [&](const auto& bound) {
     const bool ends = bound.second.node == engine_or_node || bound.second.engine == engine_or_node;
     if (ends) write_name_binding(*n.core(), bound.first, {});

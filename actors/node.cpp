@@ -155,18 +155,18 @@ expected<unit> node_core::check_whole(const std::string& what) const {
 }
 
 caf::strong_actor_ptr node_core::local(const identity& engine) const {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   auto i = locals_.find(engine);
   return i == locals_.end() ? nullptr : i->second.lock();
 }
 
 void node_core::set_local(const identity& engine, const caf::strong_actor_ptr& handle) {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   locals_[engine] = caf::actor_cast<caf::weak_actor_ptr>(handle);
 }
 
 void node_core::forget_local(const identity& engine, const caf::strong_actor_ptr& handle) const {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   const auto i = locals_.find(engine);
   if (i == locals_.end() || i->second.get() != handle.get()) return;
   locals_.erase(i);
@@ -179,7 +179,7 @@ bool node_core::is_durable(const identity& engine) const {
 
 key_pair node_core::make_passing_key(random_source& random) const {
   auto made = key_pair::generate(random);
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   passing_.insert(made.identity());
   return made;
 }
@@ -190,12 +190,12 @@ key_pair node_core::derive_key(std::string_view purpose, std::string_view name) 
 }
 
 bool node_core::is_passing(const identity& id) const {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   return passing_.contains(id);
 }
 
 std::vector<caf::strong_actor_ptr> node_core::locals() const {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   std::vector<caf::strong_actor_ptr> all;
   for (const auto& [id, engine] : locals_)
     if (auto alive = engine.lock()) all.push_back(std::move(alive));
@@ -203,7 +203,7 @@ std::vector<caf::strong_actor_ptr> node_core::locals() const {
 }
 
 void node_core::own(const caf::strong_actor_ptr& actor) const {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   if (owned_.size() == owned_.capacity()) {
     std::erase_if(owned_, [](const auto& a) { return compat::handle_count(a) == 0; });
     owned_.reserve(2 * owned_.size() + 16);
@@ -212,12 +212,12 @@ void node_core::own(const caf::strong_actor_ptr& actor) const {
 }
 
 void node_core::add_user(std::shared_ptr<void> user) {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   users_.push_back(std::move(user));
 }
 
 void node_core::release_users() {
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   const auto all = std::exchange(users_, {});
   guard.unlock(); // their destructors use the node
 }
@@ -225,7 +225,7 @@ void node_core::release_users() {
 void node_core::end_owned() {
   if (durable) durable->close_all();
   if (proxies) proxies->close();
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   const auto all = std::exchange(owned_, {});
   guard.unlock();
   for (const auto& a : all) {

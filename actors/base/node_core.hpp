@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/interfaces.hpp"
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/mem_network.hpp"
 #include "hanse/actors/base/node_limits.hpp"
 #include "hanse/actors/base/services.hpp"
@@ -156,14 +157,15 @@ struct node_core : std::enable_shared_from_this<node_core> {
   void release_users();
 
 private:
-  mutable std::mutex mutex_;
-  mutable std::unordered_map<identity, caf::weak_actor_ptr> locals_;
-  mutable std::set<identity> passing_;
-  std::vector<std::shared_ptr<void>> users_;
-  mutable std::map<identity, member_list> member_lists_; ///< by domain
+  mutable internal::checked_mutex mutex_;
+  mutable std::unordered_map<identity, caf::weak_actor_ptr> locals_ HANSE_GUARDED_BY(mutex_);
+  mutable std::set<identity> passing_ HANSE_GUARDED_BY(mutex_);
+  std::vector<std::shared_ptr<void>> users_ HANSE_GUARDED_BY(mutex_);
+  mutable std::map<identity, member_list> member_lists_ HANSE_GUARDED_BY(mutex_); ///< by domain
   mutable std::atomic<std::uint64_t> member_changes_ = 0;
-  mutable std::map<identity, std::vector<identity>> hosts_; ///< of the engines that topics list as publishers
-  mutable std::vector<caf::weak_actor_ptr> owned_;
+  /// The nodes of the engines that topics list as publishers.
+  mutable std::map<identity, std::vector<identity>> hosts_ HANSE_GUARDED_BY(mutex_);
+  mutable std::vector<caf::weak_actor_ptr> owned_ HANSE_GUARDED_BY(mutex_);
 };
 
 namespace internal {

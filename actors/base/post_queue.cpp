@@ -25,7 +25,7 @@ void append_to_burst(bytes& bodies, byte_view header, byte_view arguments) {
 } // namespace
 
 bool post_queue::add(post&& p, compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   if (closed_) return false;
   if (p.message.kind == message_kind::reply || p.message.kind == message_kind::fault)
     end_bursts();
@@ -37,7 +37,7 @@ bool post_queue::add(post&& p, compat::host_type* host) {
 
 bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments,
                      compat::host_type* host, internal::departures* counted_by) {
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   if (closed_) return false;
   auto& burst = bursts_[pattern.message.destination];
   if (burst.sender == sender && waiting_[burst.place].count < burst_messages_max &&
@@ -54,7 +54,7 @@ bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header
 }
 
 bool post_queue::add(const reliable_call& call, internal::departures& counted_by, compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   if (closed_) return false;
   auto& burst = bursts_[call.pattern.message.destination];
   const bool joins = burst.sender == call.sender && (call.may_overtake || burst.place + 1 == waiting_.size()) &&
@@ -74,20 +74,20 @@ bool post_queue::add(const reliable_call& call, internal::departures& counted_by
 }
 
 void post_queue::add(const handled& result, compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   if (closed_) return;
   results_.push_back(result);
   wake(guard, host);
 }
 
 std::vector<handled> post_queue::take_results() {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   is_announced_ = false;
   return std::exchange(results_, {});
 }
 
 std::vector<post> post_queue::take() {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   end_bursts();
   is_announced_ = false;
   auto taken = std::exchange(waiting_, {});
@@ -96,17 +96,17 @@ std::vector<post> post_queue::take() {
 }
 
 bool post_queue::empty() {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   return waiting_.empty() && results_.empty();
 }
 
 bool post_queue::is_closed() {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   return closed_;
 }
 
 std::vector<post> post_queue::close() {
-  std::lock_guard guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   end_bursts();
   closed_ = true;
   return std::exchange(waiting_, {});

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "hanse/actors/base/interfaces.hpp"
+#include "hanse/actors/base/locks.hpp"
 
-#include <mutex>
 #include <unordered_map>
 
 namespace hanse {
@@ -68,17 +68,17 @@ private:
     std::size_t reliable_calls = 0;
   };
 
-  void end_burst(open_burst& burst);
-  void end_bursts();
-  bool wake(std::unique_lock<std::mutex>& guard, compat::host_type* host);
+  void end_burst(open_burst& burst) HANSE_REQUIRES(mutex_);
+  void end_bursts() HANSE_REQUIRES(mutex_);
+  bool wake(std::unique_lock<std::mutex>& guard, compat::host_type* host) HANSE_REQUIRES(mutex_);
 
   const std::shared_ptr<const router_actor> router_;
-  std::mutex mutex_; ///< guards the members below
-  std::vector<post> waiting_;
-  std::unordered_map<identity, open_burst> bursts_; ///< by destination
-  std::vector<handled> results_;
-  bool is_announced_ = false; ///< the router has been woken for what waits
-  bool closed_ = false;
+  internal::checked_mutex mutex_;
+  std::vector<post> waiting_ HANSE_GUARDED_BY(mutex_);
+  std::unordered_map<identity, open_burst> bursts_ HANSE_GUARDED_BY(mutex_); ///< by destination
+  std::vector<handled> results_ HANSE_GUARDED_BY(mutex_);
+  bool is_announced_ HANSE_GUARDED_BY(mutex_) = false; ///< the router has been woken for what waits
+  bool closed_ HANSE_GUARDED_BY(mutex_) = false;
 };
 
 } // namespace hanse

@@ -85,7 +85,7 @@ node_counters::node_counters(std::shared_ptr<internal::node_metrics> metrics) : 
 
 void node_counters::drop(errc reason, std::uint64_t count) {
   if (count == 0) return;
-  const std::lock_guard guard{drops_mutex_};
+  const internal::mutex_lock guard{drops_mutex_};
   auto& counter = drops_[reason];
   if (!counter.exported) {
     const std::string text{to_string(reason)};
@@ -96,7 +96,7 @@ void node_counters::drop(errc reason, std::uint64_t count) {
 
 std::map<std::string, std::uint64_t> node_counters::drops() const {
   std::map<std::string, std::uint64_t> result;
-  const std::lock_guard guard{drops_mutex_};
+  const internal::mutex_lock guard{drops_mutex_};
   for (const auto& [reason, counter] : drops_) result.emplace(to_string(reason), counter.value);
   return result;
 }
@@ -183,13 +183,13 @@ internal::path_state node_services::path_to(const identity& peer) const {
 }
 
 std::shared_ptr<const internal::path_gauge> node_services::gauge_of(const identity& peer) const {
-  const std::lock_guard guard{gauge_mutex_};
+  const internal::mutex_lock guard{gauge_mutex_};
   const auto found = gauges_.find(peer);
   return found == gauges_.end() ? nullptr : found->second;
 }
 
 void node_services::set_gauge(const identity& peer, std::shared_ptr<const internal::path_gauge> gauge) {
-  const std::lock_guard guard{gauge_mutex_};
+  const internal::mutex_lock guard{gauge_mutex_};
   if (gauge)
     gauges_[peer] = std::move(gauge);
   else
@@ -197,12 +197,12 @@ void node_services::set_gauge(const identity& peer, std::shared_ptr<const intern
 }
 
 internal::incarnation node_services::incarnation() const {
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   return incarnation_;
 }
 
 void node_services::set_incarnation(const internal::incarnation& own) {
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   incarnation_ = own;
 }
 
@@ -216,7 +216,7 @@ void node_services::note_order_given_up(internal::order_loss why, const identity
   static const std::array<std::string, 4> reasons{"stranger", "crowd", "operator", "plain_engine"};
   const auto index = static_cast<std::size_t>(why);
   const auto now = now_ms();
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   given_up_orders_[why] = {other, now};
   auto*& counter = order_counters_.at(index);
   if (!counter)
@@ -226,13 +226,13 @@ void node_services::note_order_given_up(internal::order_loss why, const identity
 }
 
 std::map<internal::order_loss, node_services::given_up_order> node_services::given_up_orders() const {
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   return given_up_orders_;
 }
 
 void node_services::note_trouble(std::string_view event, const std::string& subject, const error& why) {
   constexpr std::size_t troubles_max = 256;
-  std::unique_lock guard{state_mutex_};
+  internal::mutex_lock guard{state_mutex_};
   const auto is_meant = [&](const trouble& t) { return t.event == event && t.subject == subject; };
   if (const auto known = std::ranges::find_if(troubles_, is_meant); known != troubles_.end()) {
     if (known->why.code == why.code && known->why.detail == why.detail) return;
@@ -247,7 +247,7 @@ void node_services::note_trouble(std::string_view event, const std::string& subj
 void node_services::note_refusal(refusal seen) {
   constexpr std::size_t refusals_max = 64; // anybody can cause one
   seen.last_us = now_us();
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   const auto known = std::ranges::find_if(refusals_, [&seen](const refusal& r) {
     return r.by == seen.by && r.of == seen.of && r.destination == seen.destination;
   });
@@ -260,13 +260,13 @@ void node_services::note_refusal(refusal seen) {
 }
 
 std::vector<node_services::refusal> node_services::refusals() const {
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   return refusals_;
 }
 
 void node_services::note_dropped_field(const std::string& type, const std::string& field) {
   constexpr std::size_t dropped_fields_max = 64; // callers choose the names
-  std::unique_lock guard{state_mutex_};
+  internal::mutex_lock guard{state_mutex_};
   if (std::ranges::count(dropped_fields_, std::pair{type, field}) != 0) return;
   if (dropped_fields_.size() == dropped_fields_max) dropped_fields_.erase(dropped_fields_.begin());
   dropped_fields_.emplace_back(type, field);
@@ -275,12 +275,12 @@ void node_services::note_dropped_field(const std::string& type, const std::strin
 }
 
 std::vector<std::pair<std::string, std::string>> node_services::dropped_fields() const {
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   return dropped_fields_;
 }
 
 std::vector<node_services::trouble> node_services::troubles() const {
-  const std::lock_guard guard{state_mutex_};
+  const internal::mutex_lock guard{state_mutex_};
   return troubles_;
 }
 
@@ -289,7 +289,7 @@ void node_services::log(log_level level, std::string_view event, const log_field
   if (level >= log_level::debug) return write(level, event, fields);
   std::uint64_t missing = 0;
   {
-    std::lock_guard guard{log_mutex_};
+    internal::mutex_lock guard{log_mutex_};
     auto& window = log_windows_.try_emplace(std::string{event}).first->second;
     const auto now = now_ms();
     if (now >= window.since + log_window_ms) {
@@ -333,7 +333,7 @@ void node_services::trace(const envelope& e, std::string_view event, std::string
   step.sender_span = internal::sender_span(e);
   step.receiver_span = internal::receiver_span(e);
   step.parent_span = parent_span;
-  std::lock_guard guard{trace_mutex_};
+  internal::mutex_lock guard{trace_mutex_};
   if (!traces_) traces_ = std::make_unique<std::deque<trace_event>>();
   if (traces_->size() >= trace_events_max) traces_->pop_front();
   traces_->push_back(std::move(step));
@@ -346,7 +346,7 @@ const std::deque<trace_event>& node_services::traced_steps() const {
 }
 
 std::vector<trace_event> node_services::steps_since(std::uint64_t& number) const {
-  const std::lock_guard guard{trace_mutex_};
+  const internal::mutex_lock guard{trace_mutex_};
   const auto& steps = traced_steps();
   const auto count = std::min<std::uint64_t>(steps.size(), steps_traced_ - std::exchange(number, steps_traced_));
   return {steps.end() - static_cast<std::ptrdiff_t>(count), steps.end()};
@@ -354,7 +354,7 @@ std::vector<trace_event> node_services::steps_since(std::uint64_t& number) const
 
 std::vector<trace_event> node_services::trace_of(const trace_id& id) const {
   std::vector<trace_event> result;
-  std::lock_guard guard{trace_mutex_};
+  internal::mutex_lock guard{trace_mutex_};
   for (const auto& step : traced_steps())
     if (step.trace == id) result.push_back(step);
   return result;
@@ -363,7 +363,7 @@ std::vector<trace_event> node_services::trace_of(const trace_id& id) const {
 std::vector<trace_event> node_services::newest_traces(std::size_t count) const {
   std::vector<trace_event> firsts;
   std::set<trace_id> seen;
-  std::lock_guard guard{trace_mutex_};
+  internal::mutex_lock guard{trace_mutex_};
   for (const auto& step : traced_steps())
     if (seen.insert(step.trace).second) firsts.push_back(step);
   if (firsts.size() > count) firsts.erase(firsts.begin(), firsts.end() - static_cast<std::ptrdiff_t>(count));
@@ -372,7 +372,7 @@ std::vector<trace_event> node_services::newest_traces(std::size_t count) const {
 }
 
 internal::trace_context node_services::follow(const internal::trace_place& place) {
-  std::lock_guard guard{trace_mutex_};
+  internal::mutex_lock guard{trace_mutex_};
   if (followed_.size() >= followed_traces_max && !followed_.contains(place.trace)) followed_.clear();
   auto& messages = followed_[place.trace];
   if (!messages) messages = std::make_shared<std::atomic<std::uint32_t>>(0);
@@ -380,7 +380,7 @@ internal::trace_context node_services::follow(const internal::trace_place& place
 }
 
 bool node_services::has_cut_off(const trace_id& id) const {
-  std::lock_guard guard{trace_mutex_};
+  internal::mutex_lock guard{trace_mutex_};
   const auto found = followed_.find(id);
   return found != followed_.end() && *found->second > internal::followed_messages_max;
 }

@@ -5,6 +5,7 @@
 #include "hanse/actors/base/ban_list.hpp"
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/base/clock_watch.hpp"
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/log.hpp"
 #include "hanse/actors/base/messages.hpp"
 #include "hanse/actors/base/node_clock.hpp"
@@ -22,7 +23,6 @@
 #include <atomic>
 #include <deque>
 #include <map>
-#include <mutex>
 
 namespace hanse {
 
@@ -105,8 +105,8 @@ public:
   internal::node_metrics& metrics() const noexcept { return *metrics_; }
 
 private:
-  mutable std::mutex drops_mutex_; ///< guards the next member
-  std::map<errc, dual> drops_;
+  mutable internal::checked_mutex drops_mutex_;
+  std::map<errc, dual> drops_ HANSE_GUARDED_BY(drops_mutex_);
   std::shared_ptr<internal::node_metrics> metrics_;
 };
 
@@ -267,7 +267,7 @@ private:
   };
 
   void write(log_level level, std::string_view event, const log_fields& fields) const;
-  const std::deque<trace_event>& traced_steps() const; ///< precondition: `trace_mutex_` is locked
+  const std::deque<trace_event>& traced_steps() const HANSE_REQUIRES(trace_mutex_);
 
   node_environment environment_;
   mutable node_clock clock_;
@@ -275,21 +275,25 @@ private:
   log_level level_;
   log_sink sink_;
   std::atomic<bool> has_lost_at_stop_{false};
-  mutable std::mutex log_mutex_;
-  mutable std::map<std::string, log_window, std::less<>> log_windows_; ///< by event
-  mutable std::mutex trace_mutex_;
-  std::unique_ptr<std::deque<trace_event>> traces_; ///< null until the first step, because an empty deque is large
-  std::uint64_t steps_traced_ = 0;
-  std::map<trace_id, std::shared_ptr<std::atomic<std::uint32_t>>> followed_; ///< their numbers of messages
-  mutable std::mutex gauge_mutex_;
-  std::map<identity, std::shared_ptr<const internal::path_gauge>> gauges_;
-  mutable std::mutex state_mutex_; ///< guards the members below
-  internal::incarnation incarnation_;
-  std::vector<trouble> troubles_;
-  std::vector<refusal> refusals_;
-  std::vector<std::pair<std::string, std::string>> dropped_fields_; ///< the latest ones, with their types
-  std::map<internal::order_loss, given_up_order> given_up_orders_;
-  std::array<caf::telemetry::int_counter*, 4> order_counters_{}; ///< by order_loss; null until it has happened
+  mutable internal::checked_mutex log_mutex_;
+  mutable std::map<std::string, log_window, std::less<>> log_windows_ HANSE_GUARDED_BY(log_mutex_); ///< by event
+  mutable internal::checked_mutex trace_mutex_;
+  /// Null until the first step, because an empty deque is large.
+  std::unique_ptr<std::deque<trace_event>> traces_ HANSE_GUARDED_BY(trace_mutex_);
+  std::uint64_t steps_traced_ HANSE_GUARDED_BY(trace_mutex_) = 0;
+  /// The number of messages of each followed trace.
+  std::map<trace_id, std::shared_ptr<std::atomic<std::uint32_t>>> followed_ HANSE_GUARDED_BY(trace_mutex_);
+  mutable internal::checked_mutex gauge_mutex_;
+  std::map<identity, std::shared_ptr<const internal::path_gauge>> gauges_ HANSE_GUARDED_BY(gauge_mutex_);
+  mutable internal::checked_mutex state_mutex_;
+  internal::incarnation incarnation_ HANSE_GUARDED_BY(state_mutex_);
+  std::vector<trouble> troubles_ HANSE_GUARDED_BY(state_mutex_);
+  std::vector<refusal> refusals_ HANSE_GUARDED_BY(state_mutex_);
+  /// The latest ones, with their types.
+  std::vector<std::pair<std::string, std::string>> dropped_fields_ HANSE_GUARDED_BY(state_mutex_);
+  std::map<internal::order_loss, given_up_order> given_up_orders_ HANSE_GUARDED_BY(state_mutex_);
+  /// By order_loss; null until it has happened.
+  std::array<caf::telemetry::int_counter*, 4> order_counters_ HANSE_GUARDED_BY(state_mutex_){};
 };
 
 using services_ptr = std::shared_ptr<node_services>;

@@ -6,7 +6,7 @@
 namespace hanse {
 
 std::uint8_t node_core::level_of(const identity& domain, const identity& node) const {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   const auto known = member_lists_.find(domain);
   if (known == member_lists_.end()) return 255;
   const auto member = known->second.members.find(node);
@@ -14,7 +14,7 @@ std::uint8_t node_core::level_of(const identity& domain, const identity& node) c
 }
 
 void node_core::set_members(const identity& domain, member_list members) const {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   const auto known = member_lists_.find(domain);
   if (known == member_lists_.end() && members.members.empty()) return; // this node has only heard of the domain
   if (known != member_lists_.end() && known->second.name == members.name && known->second.members == members.members)
@@ -27,7 +27,7 @@ void node_core::set_members(const identity& domain, member_list members) const {
 }
 
 void node_core::rename_member(const identity& domain, const identity& node, std::string_view name) const {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   const auto known = member_lists_.find(domain);
   if (known == member_lists_.end()) return;
   const auto member = known->second.members.find(node);
@@ -37,7 +37,7 @@ void node_core::rename_member(const identity& domain, const identity& node, std:
 }
 
 std::vector<node_core::place_in_domain> node_core::places_of(const identity& node) const {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   std::vector<place_in_domain> places;
   for (const auto& [domain, known] : member_lists_) {
     auto& place = places.emplace_back(place_in_domain{domain, known.name, {}});
@@ -52,13 +52,13 @@ std::vector<node_core::place_in_domain> node_core::places_of(const identity& nod
 }
 
 std::vector<identity> node_core::hosts_of(const identity& publisher) const {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   const auto known = hosts_.find(publisher);
   return known == hosts_.end() ? std::vector<identity>{} : known->second;
 }
 
 void node_core::set_hosts(const identity& publisher, std::vector<identity> nodes) const {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   if (nodes.empty())
     hosts_.erase(publisher);
   else

@@ -9,13 +9,13 @@
 namespace hanse::internal {
 
 void engine_catalog::reserve_name(const std::string& name, const identity& engine) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   reserved_.insert_or_assign(name, engine);
 }
 
 void engine_catalog::add_name(const node_core& core, const std::string& name, const identity& engine) {
   if (name.empty()) return;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   hosted_.insert_or_assign(engine, name);
   if (hosted_.size() <= 2 * swept_at_) return;
   std::erase_if(hosted_, [&core](const auto& entry) { return !core.local(entry.first); });
@@ -23,7 +23,7 @@ void engine_catalog::add_name(const node_core& core, const std::string& name, co
 }
 
 expected<identity> engine_catalog::find(const node_core& core, const std::string& name) const {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (const auto reserved = reserved_.find(name); reserved != reserved_.end()) return reserved->second;
   identity found;
   for (const auto& [engine, its_name] : hosted_)
@@ -35,7 +35,7 @@ expected<identity> engine_catalog::find(const node_core& core, const std::string
 }
 
 access_rules engine_catalog::complete_rules(const identity& engine, access_rules given) const {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto earlier = rules_.find(engine);
   if (earlier == rules_.end()) return given;
   if (!given.callers) given.callers = earlier->second.callers;
@@ -44,7 +44,7 @@ access_rules engine_catalog::complete_rules(const identity& engine, access_rules
 }
 
 void engine_catalog::keep_rules(const identity& engine, const access_rules& rules) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (rules == access_rules{} && !rules_.contains(engine)) return;
   if (rules_.insert_or_assign(engine, rules).second) order_.push_back(engine);
   if (order_.size() > kept_rules_max) {
@@ -55,7 +55,7 @@ void engine_catalog::keep_rules(const identity& engine, const access_rules& rule
 }
 
 void engine_catalog::note_start(const identity& engine, const error& thrown) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   thrown_.erase(engine);
   if (thrown == errc::none) return;
   if (thrown_.size() == failed_starts_max) thrown_.erase(thrown_.begin());
@@ -63,7 +63,7 @@ void engine_catalog::note_start(const identity& engine, const error& thrown) {
 }
 
 error engine_catalog::thrown_at_start(const identity& engine) const {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto found = thrown_.find(engine);
   return found == thrown_.end() ? error{} : found->second;
 }

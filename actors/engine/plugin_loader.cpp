@@ -1,6 +1,7 @@
 // The stamp is read from the file itself, because dlopen would run the plug-in's static constructors.
 #include "hanse/actors/engine/plugin_loader.hpp"
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/plugin.hpp"
 
@@ -24,8 +25,8 @@ struct loaded_plugin {
 
 /// Plug-ins belong to the process, so this list does, too.
 struct {
-  std::mutex mutex;
-  std::vector<loaded_plugin> all;
+  internal::checked_mutex mutex;
+  std::vector<loaded_plugin> all HANSE_GUARDED_BY(mutex);
 } plugins;
 
 #ifdef __clang__
@@ -136,7 +137,7 @@ struct plugin_parts {
 expected<unit> register_all(engine_registry& engines, plugin_parts& parts) {
   plugin_registry registry{engines, parts.transports, parts.policies, parts.options.topics.dissemination,
                            parts.options.blocks.storage};
-  std::lock_guard guard{plugins.mutex};
+  internal::mutex_lock guard{plugins.mutex};
   for (const auto& p : plugins.all) {
     const auto added = p.entry->register_parts(registry);
     if (!added) return naming(p.file, added.error());
@@ -192,7 +193,7 @@ expected<unit> load_plugin(const fs::path& file) {
   std::error_code failed;
   auto path = fs::canonical(file, failed);
   if (failed) return naming(file, {errc::not_found, failed.message()});
-  std::lock_guard guard{plugins.mutex};
+  internal::mutex_lock guard{plugins.mutex};
   for (auto& p : plugins.all)
     if (p.file == path) return ok();
   auto entry = open(path);

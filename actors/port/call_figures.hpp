@@ -1,9 +1,8 @@
 // Counts the calls of one engine by their handlers.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
-
-#include <mutex>
 
 namespace hanse::internal {
 
@@ -30,13 +29,13 @@ public:
 
   /// The name must come from the engine's code, and never from a message. The result lives as long as this object.
   of_handler& of(std::string_view handler) {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     const auto known = handlers_.find(handler);
     return known != handlers_.end() ? known->second : handlers_[std::string{handler}];
   }
 
   std::vector<handler_figures> read() {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     std::vector<handler_figures> all;
     for (const auto& [name, counted] : handlers_) {
       auto& figures = all.emplace_back(name, counted.calls_.load(), counted.latency_sum_us_.load());
@@ -47,8 +46,8 @@ public:
   }
 
 private:
-  std::mutex mutex_; ///< guards `handlers_`
-  std::map<std::string, of_handler, std::less<>> handlers_;
+  checked_mutex mutex_;
+  std::map<std::string, of_handler, std::less<>> handlers_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::internal

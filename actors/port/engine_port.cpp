@@ -88,7 +88,7 @@ void engine_port::turn_away(const inbound& in, const error& why, compat::host_ty
 
 std::uint64_t engine_port::open(open_request&& r) {
   const auto now = node_->services->now_ms();
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto number = ++numbers_;
   if (const auto marker = calls_.open(number, std::move(r), now)) due_marker_ = marker;
   if (!std::exchange(is_ticking_, true)) tick_later();
@@ -97,17 +97,17 @@ std::uint64_t engine_port::open(open_request&& r) {
 
 /// Only the router's streams have such a window, so the results go straight to the router.
 void engine_port::reach(std::uint64_t marker) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   for (const auto& result : calls_.reach(marker)) node_->posts->add(result, nullptr);
 }
 
 std::optional<time_ms> engine_port::time_left_ms(std::uint64_t number) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return calls_.time_left_ms(number, node_->services->now_ms());
 }
 
 bool engine_port::begin(std::uint64_t number, bool may_refuse) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto late = calls_.begin(number, may_refuse, node_->services->now_ms());
   guard.unlock();
   if (!late || late->is_given_up) return !late;
@@ -119,7 +119,7 @@ bool engine_port::begin(std::uint64_t number, bool may_refuse) {
 }
 
 std::optional<open_request> engine_port::take(std::uint64_t number, std::optional<request_outcome> outcome) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   auto r = calls_.take(number);
   if (!r || r->is_given_up || !outcome) return r;
   if (r->began_ms != 0 && outcome != request_outcome::unhandled) calls_.note_handled(*r, node_->services->now_ms());
@@ -130,7 +130,7 @@ std::optional<open_request> engine_port::take(std::uint64_t number, std::optiona
 
 std::vector<std::pair<std::uint64_t, open_request>>
 engine_port::abandon(const std::function<bool(std::uint64_t, const open_request&)>& is_meant) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   auto unanswered = calls_.take_if(is_meant);
   guard.unlock();
   for (const auto& [number, r] : unanswered)
@@ -140,7 +140,7 @@ engine_port::abandon(const std::function<bool(std::uint64_t, const open_request&
 
 void engine_port::tick(const std::function<bool()>& is_working, compat::host_type* host) {
   const bool works = size() != 0 && is_working();
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   calls_.for_each([](open_request& r) {
     if (r.may_stay_unread) r.credits.clear();
     if (!r.replies->limit.requests_expire) r.expires_ms = UINT64_MAX;
@@ -162,7 +162,7 @@ void engine_port::tick_later() {
 }
 
 std::size_t engine_port::size() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return calls_.size();
 }
 

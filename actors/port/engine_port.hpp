@@ -6,6 +6,7 @@
 // if its handler, its deadline and the end of its engine meet.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/port/call_port.hpp"
 #include "hanse/actors/port/reply_channel.hpp"
 
@@ -89,9 +90,9 @@ private:
   std::atomic<std::uint64_t> due_marker_ = 0;
   std::atomic<bool> has_restarted_ = false;
   sender_numbers senders_;
-  std::mutex mutex_; ///< guards the members below
-  callee_end<open_request> calls_;
-  bool is_ticking_ = false;
+  checked_mutex mutex_;
+  callee_end<open_request> calls_ HANSE_GUARDED_BY(mutex_);
+  bool is_ticking_ HANSE_GUARDED_BY(mutex_) = false;
 };
 
 } // namespace hanse::internal

@@ -1,6 +1,7 @@
 // See pieces.hpp.
 #include "hanse/actors/port/pieces.hpp"
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/routing/caller_end.hpp"
@@ -239,9 +240,10 @@ void answer_in_pieces(const piece_outlet& outlet, const identity& engine, const 
 struct piece_store::ledger {
   explicit ledger(const limit& room) : piece_shares(room) {}
 
-  std::mutex mutex;
-  quota<> piece_shares;
-  std::map<std::pair<identity, identity>, std::size_t> by_receiver; ///< the same bytes, by peer and receiver
+  checked_mutex mutex;
+  quota<> piece_shares HANSE_GUARDED_BY(mutex);
+  /// The same bytes, by peer and receiver.
+  std::map<std::pair<identity, identity>, std::size_t> by_receiver HANSE_GUARDED_BY(mutex);
 };
 
 /// The room of one message.
@@ -254,7 +256,7 @@ public:
 
   ~reservation() {
     if (size_ == 0) return;
-    const std::lock_guard guard{book_->mutex};
+    const mutex_lock guard{book_->mutex};
     book_->piece_shares.give_back(peer, size_);
     const auto held = book_->by_receiver.find({peer, receiver_});
     if ((held->second -= size_) == 0) book_->by_receiver.erase(held);
@@ -263,7 +265,7 @@ public:
   /// The last piece is sent first, and reserves all. If it was refused or lost, the room grows with the others.
   bool grow_to(std::size_t size) {
     if (size <= size_) return true;
-    const std::lock_guard guard{book_->mutex};
+    const mutex_lock guard{book_->mutex};
     const auto held = book_->by_receiver.find({peer, receiver_});
     if (size_ == 0 && held != book_->by_receiver.end() && held->second + size > message_size_max) return false;
     if (!book_->piece_shares.take(peer, size - size_)) return false;
@@ -291,7 +293,7 @@ expected<unit> piece_store::put(const reference& transfer, byte_view payload, co
   if (number * piece_size + piece.size() > (room_.is_established(peer) ? room_.size() / 5 * 2 : room_.size() / 3))
     return error{errc::too_long, "the receiver's node has too little memory for a message of this size; send it as "
                                  "content, or raise limits.memory_bytes there"};
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (!ledger_) ledger_ = std::make_shared<ledger>(room_);
   const auto known = transfers_.find(transfer);
   const auto room =
@@ -309,7 +311,7 @@ expected<unit> piece_store::put(const reference& transfer, byte_view payload, co
 }
 
 expected<piece_store::whole> piece_store::take(const reference& transfer, bytes header) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto found = transfers_.extract(transfer);
   guard.unlock();
   if (!found || found.mapped().pieces.rbegin()->first + 1 != found.mapped().pieces.size()) return pieces_gone();
@@ -322,7 +324,7 @@ expected<piece_store::whole> piece_store::take(const reference& transfer, bytes 
 }
 
 bool piece_store::sweep(time_ms now, const std::function<time_ms(const identity&)>& progress_of) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   std::erase_if(transfers_, [&](const auto& named) {
     const auto& t = named.second;
     if (now < t.expires_ms) return false;

@@ -3,6 +3,7 @@
 // lets the sender wait. The room stays taken until the receiver has handled the message.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
@@ -78,9 +79,9 @@ private:
   };
 
   const limit room_;
-  std::mutex mutex_;
-  std::map<reference, kept_transfer> transfers_;
-  std::shared_ptr<ledger> ledger_; ///< null until the first piece
+  checked_mutex mutex_;
+  std::map<reference, kept_transfer> transfers_ HANSE_GUARDED_BY(mutex_);
+  std::shared_ptr<ledger> ledger_ HANSE_GUARDED_BY(mutex_); ///< null until the first piece
 };
 
 } // namespace hanse::internal

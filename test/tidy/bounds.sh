@@ -7,6 +7,7 @@ cd "$1"
 failed=0
 known=$(sed 's/#.*//' "$here/bounds.txt" | awk 'NF { n = split($2, m, ","); for (i = 1; i <= n; ++i) print $1, m[i] }' | sort)
 found=$(find protocols transport domains actors -name '*.hpp' -print0 | sort -z | xargs -0 awk '
+  { gsub(/ *HANSE_GUARDED_BY\([a-z_]+\)/, "") }
   /^ +struct \{/ { in_group = 1 } # the fields of an unnamed struct count, too
   /^ +\}/ { in_group = 0 }
   /^ +(mutable )?(std::unique_ptr<)?(std::(unordered_|multi)*(map|set|deque|vector|list|queue)<.*>|table) [a-z_]+( *=.*|\{.*)?;/ {

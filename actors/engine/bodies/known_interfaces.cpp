@@ -1,10 +1,10 @@
 // The interfaces for which this program has a HANSE_PROTOCOL. See interface.hpp.
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/engine/interface.hpp"
 
 #include <algorithm>
 #include <map>
-#include <mutex>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -30,9 +30,10 @@ std::vector<caf::type_id_t> copy_of_ids(caf::type_id_list types) {
 }
 
 struct known_interfaces {
-  std::mutex mutex;
-  std::set<std::pair<protocol_id, interface_ids>> all;
-  std::map<interface_ids, std::set<std::array<std::vector<caf::type_id_t>, 2>>> continuations; ///< arguments, answers
+  internal::checked_mutex mutex;
+  std::set<std::pair<protocol_id, interface_ids>> all HANSE_GUARDED_BY(mutex);
+  /// Arguments, answers.
+  std::map<interface_ids, std::set<std::array<std::vector<caf::type_id_t>, 2>>> continuations HANSE_GUARDED_BY(mutex);
 
   static known_interfaces& of_process() {
     static known_interfaces known;
@@ -50,14 +51,14 @@ bool extends_interface(const interface_ids& larger, const interface_ids& smaller
 
 void internal::add_known_interface(std::string_view protocol, std::span<const handler_types> handlers) {
   auto& known = known_interfaces::of_process();
-  const std::lock_guard guard{known.mutex};
+  const internal::mutex_lock guard{known.mutex};
   if (auto id = parse_protocol_id(protocol)) known.all.emplace(*std::move(id), ids_of_handlers(handlers));
 }
 
 std::string internal::protocol_with_unregistered_type() {
   const auto is_missing = [](caf::type_id_t id) { return id != caf::invalid_type_id && compat::type_name(id).empty(); };
   auto& known = known_interfaces::of_process();
-  const std::lock_guard guard{known.mutex};
+  const internal::mutex_lock guard{known.mutex};
   for (const auto& [protocol, handlers] : known.all)
     for (const auto& ids : handlers)
       if (std::ranges::any_of(ids, is_missing)) return to_string(protocol);
@@ -67,7 +68,7 @@ std::string internal::protocol_with_unregistered_type() {
 bool internal::add_continuations(std::span<const handler_types> interface,
                                  std::span<const handler_types> continuations) {
   auto& known = known_interfaces::of_process();
-  const std::lock_guard guard{known.mutex};
+  const internal::mutex_lock guard{known.mutex};
   auto& of_interface = known.continuations[ids_of_handlers(interface)];
   for (const auto& c : continuations) of_interface.insert({copy_of_ids(c.arguments), copy_of_ids(c.results)});
   return true;
@@ -76,7 +77,7 @@ bool internal::add_continuations(std::span<const handler_types> interface,
 std::string internal::describe_for_operator(std::span<const handler_types> handlers, caf::actor_system* system) {
   auto described = describe_handlers(handlers, system);
   auto& known = known_interfaces::of_process();
-  std::unique_lock guard{known.mutex};
+  internal::mutex_lock guard{known.mutex};
   const auto found = known.continuations.find(ids_of_handlers(handlers));
   if (found == known.continuations.end()) return described;
   std::vector<handler_types> continuations;
@@ -93,7 +94,7 @@ std::vector<protocol_id> internal::protocols_of(const engine_interface& interfac
   if (auto own = parse_protocol_id(interface.protocol)) spoken.push_back(*std::move(own));
   const auto ids = ids_of_handlers(interface.handlers);
   auto& known = known_interfaces::of_process();
-  const std::lock_guard guard{known.mutex};
+  const internal::mutex_lock guard{known.mutex};
   for (const auto& [protocol, smaller] : known.all)
     if (extends_interface(ids, smaller) && std::ranges::count(spoken, protocol.name, &protocol_id::name) == 0)
       spoken.push_back(protocol);

@@ -1,12 +1,12 @@
 // See type_names.hpp.
 #include "hanse/actors/engine/bodies/type_names.hpp"
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/bodies/handle_scope.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
 #include <caf/init_global_meta_objects.hpp>
 
-#include <mutex>
 #include <set>
 #include <unordered_map>
 
@@ -58,14 +58,15 @@ expected<caf::type_id_t> type_named(std::string_view name) {
 
 expected<caf::type_id_list> keep_types(std::span<const caf::type_id_t> types) {
   struct kept_lists {
-    std::mutex mutex;
-    std::set<std::vector<caf::type_id_t>> lists; ///< each begins with its length, as CAF wants it
-    quota<> shares{named_type_lists_max};
+    checked_mutex mutex;
+    /// Each begins with its length, as CAF wants it.
+    std::set<std::vector<caf::type_id_t>> lists HANSE_GUARDED_BY(mutex);
+    quota<> shares HANSE_GUARDED_BY(mutex){named_type_lists_max};
   };
   static auto& kept = *new kept_lists; // messages may outlive static objects
   std::vector list{static_cast<caf::type_id_t>(types.size())};
   list.insert(list.end(), types.begin(), types.end());
-  const std::lock_guard guard{kept.mutex};
+  const mutex_lock guard{kept.mutex};
   auto known = kept.lists.find(list);
   if (known == kept.lists.end()) {
     const auto* scope = handle_scope::now;

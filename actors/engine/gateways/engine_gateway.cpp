@@ -72,13 +72,13 @@ bool engine_gateway::enqueue(caf::mailbox_element_ptr what, compat::host_type* h
 }
 
 caf::strong_actor_ptr engine_gateway::engine() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return engine_;
 }
 
 void engine_gateway::replace(caf::strong_actor_ptr engine) {
   if (engine) list_engine(engine, {{engine_id, context_->services->self}, handlers_, is_leased_, gate_});
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   engine.swap(engine_);
   guard.unlock(); // the former engine may end now, and answer its open requests
   if (!engine) return;

@@ -16,6 +16,7 @@
 // actors/durable/internal/durable_gateway.hpp for durable engines.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
 #include "hanse/actors/engine/gateways/request_tracker.hpp"
 #include "hanse/actors/engine/proxies.hpp"
@@ -147,8 +148,8 @@ private:
   const std::span<const handler_types> handlers_;
   const std::optional<key_pair> key_; ///< for callers that ask for a signed answer
   const bool is_leased_, refuses_late_requests_;
-  std::mutex mutex_; ///< guards `engine_`, which a restart replaces
-  caf::strong_actor_ptr engine_;
+  checked_mutex mutex_;
+  caf::strong_actor_ptr engine_ HANSE_GUARDED_BY(mutex_); ///< a restart replaces it
 };
 
 } // namespace hanse::internal

@@ -1,6 +1,8 @@
 // See anonymous_calls.hpp.
 #include "hanse/actors/engine/handles/anonymous_calls.hpp"
 
+#include "hanse/actors/base/locks.hpp"
+
 namespace hanse::internal {
 namespace {
 
@@ -8,17 +10,17 @@ namespace {
 constexpr std::uint64_t anonymous_call_bit = (caf::message_id::request_id_mask >> 1) + 1;
 
 struct {
-  std::mutex mutex; ///< guards the members below
-  std::uint64_t last = anonymous_call_bit;
-  std::map<std::pair<identity, identity>, std::uint64_t> numbers; ///< of those in `recent`
-  std::map<std::uint64_t, caller_info> recent, earlier;
+  checked_mutex mutex;
+  std::uint64_t last HANSE_GUARDED_BY(mutex) = anonymous_call_bit;
+  std::map<std::pair<identity, identity>, std::uint64_t> numbers HANSE_GUARDED_BY(mutex); ///< of those in `recent`
+  std::map<std::uint64_t, caller_info> recent HANSE_GUARDED_BY(mutex), earlier HANSE_GUARDED_BY(mutex);
 } anonymous_signers;
 
 } // namespace
 
 caf::message_id anonymous_call_by(const caller_info& signer) {
   auto& known = anonymous_signers;
-  const std::lock_guard guard{known.mutex};
+  const mutex_lock guard{known.mutex};
   if (known.recent.size() == anonymous_signers_max) {
     known.earlier = std::exchange(known.recent, {});
     known.numbers.clear();
@@ -34,7 +36,7 @@ bool is_anonymous_call(caf::message_id id) noexcept {
 
 caller_info signer_of_anonymous_call(caf::message_id id) {
   if (!is_anonymous_call(id)) return {};
-  const std::lock_guard guard{anonymous_signers.mutex};
+  const mutex_lock guard{anonymous_signers.mutex};
   for (const auto* signers : {&anonymous_signers.recent, &anonymous_signers.earlier})
     if (const auto found = signers->find(id.request_id().integer_value()); found != signers->end())
       return found->second;

@@ -2,6 +2,7 @@
 // factory for its whole life: that of posts, or with hanse::remoting that of sessions.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/handles/channel.hpp"
 
 namespace hanse::internal {
@@ -16,7 +17,7 @@ struct handle_origin {
 };
 
 /// Shows that the caller has the lock of the handle_table.
-using table_lock = std::unique_lock<std::mutex>;
+using table_lock = mutex_lock;
 
 /// Thread-safe. A factory has no lock: the handle_table's guards its state.
 class channel_factory {

@@ -2,12 +2,12 @@
 // advert of the engine, and its errors would say just that.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/crypto/identity.hpp"
 
 #include <caf/error.hpp>
 
 #include <map>
-#include <mutex>
 #include <set>
 
 namespace hanse::internal {
@@ -30,10 +30,10 @@ public:
   bool is_unnamed(const identity& node);
 
 private:
-  std::mutex mutex_; ///< guards the members below
-  std::map<identity, identity> hosts_;
-  std::map<identity, std::string> failures_; ///< by node; empty: none so far
-  std::set<identity> unnamed_;
+  checked_mutex mutex_;
+  std::map<identity, identity> hosts_ HANSE_GUARDED_BY(mutex_);
+  std::map<identity, std::string> failures_ HANSE_GUARDED_BY(mutex_); ///< by node; empty: none so far
+  std::set<identity> unnamed_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::internal

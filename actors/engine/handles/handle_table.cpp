@@ -148,7 +148,7 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
 
 void handle_table::hold_now(const caf::strong_actor_ptr& sender) {
   const auto& address = as_remote(sender).where;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto known = remotes_.find({address});
   if (known == remotes_.end() || known->second.is_held) return;
   references_by_node holds;
@@ -203,7 +203,7 @@ lineage handle_table::without_own(lineage named) const {
 
 void handle_table::note_host(const identity& engine, const identity& node) {
   if (!rules_.ends_at_loss) return;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   hosts_[engine] = node;
   context_.plan_sweep();
 }
@@ -274,7 +274,7 @@ void handle_table::find_host(const table_lock& lock, const key& k, entry& e, con
 
 caf::strong_actor_ptr handle_table::proxy_of_node(const caf::node_id& node) {
   caf::strong_actor_ptr found;
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto& nodes = index().nodes;
   for (auto i = nodes.lower_bound({node, key{}}); i != nodes.end() && i->first == node; ++i)
     for_each_live(remotes_.at(i->second), [&found](const auto& handle) { found = handle; });
@@ -292,7 +292,7 @@ caf::strong_actor_ptr handle_table::proxy_of_node(const caf::node_id& node) {
 
 /// Finds a process of which this node has only heard, with a handle from an own peer.
 caf::strong_actor_ptr handle_table::host_of_home(const caf::node_id& process) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto& homes = index().homes;
   for (auto i = homes.lower_bound({process, identity{}, 0}); i != homes.end() && std::get<0>(i->first) == process;
        ++i) {
@@ -306,15 +306,15 @@ caf::strong_actor_ptr handle_table::host_of_home(const caf::node_id& process) {
 }
 
 void handle_table::note_call(const actor_address& caller, const identity& callee) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   calls_[{caller, callee}] = services_->now_ms() + reference_grace_ms;
 }
 
 lineage handle_table::next_hop(lineage named, const actor_address& receiver) {
   named = without_own(std::move(named));
   if (!named) return named;
-  const std::lock_guard guard{mutex_};
-  const auto was_called = [&](const party& namer) {
+  const mutex_lock guard{mutex_};
+  const auto was_called = [&](const party& namer) HANSE_REQUIRES(mutex_) {
     const auto call = calls_.find({receiver, namer.id});
     if (call == calls_.end() || call->second <= services_->now_ms()) return false;
     call->second = services_->now_ms() + reference_grace_ms;
@@ -401,7 +401,7 @@ handle_table::watch& handle_table::watch_of(const identity& at) {
 
 std::vector<caf::strong_actor_ptr> handle_table::equals_of(const caf::strong_actor_ptr& sender) {
   handles all;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (const auto known = remotes_.find({as_remote(sender).where});
       known != remotes_.end() && known->second.id == sender->id())
     for_each_live(known->second, [&](const auto& handle) {
@@ -411,7 +411,7 @@ std::vector<caf::strong_actor_ptr> handle_table::equals_of(const caf::strong_act
 }
 
 caf::strong_actor_ptr handle_table::actor_of(const reference& ref) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return references_.actor_of(ref);
 }
 
@@ -426,7 +426,7 @@ std::optional<actor_address> handle_table::address_of_sender(const caf::strong_a
 }
 
 actor_address handle_table::give_reference(const caf::strong_actor_ptr& actor) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (is_closed_) return {};
   context_.plan_sweep();
   return {services_->self, references_.give(actor, services_->now_ms(), services_->random())};
@@ -462,7 +462,7 @@ std::shared_ptr<const engine_access> handle_table::rules_of(const caf::strong_ac
 actor_address handle_table::address_of_unregistered(const caf::node_id& node, caf::actor_id id, bool is_stream_end,
                                                     bytes* homes) {
   const bool is_local = node == system_.node();
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   actor_address address{services_->self, is_local ? references_.reference_of(id) : reference{}};
   auto home_node = is_local ? services_->self : identity{};
   int best_rank = 0;
@@ -493,12 +493,12 @@ void handle_table::tell_home(bytes& homes, const actor_address& address, const c
   if (!node) return;
   append_home(homes, address, {node, actor->node(), actor->id()}, system_.node());
   if (proxy || actor->node() != system_.node()) return;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (!named_.contains(actor->id())) newly_named_.try_emplace(actor->id(), actor.get());
 }
 
 void handle_table::register_named() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto named = std::exchange(newly_named_, {});
   guard.unlock();
   for (const auto& [id, weak] : named) {
@@ -517,7 +517,7 @@ void handle_table::register_named() {
 lineage handle_table::lineage_in_use(const actor_address& address, caf::actor_id id,
                                      const caf::strong_actor_ptr& registered) {
   lineage all;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   for (auto i = remotes_.lower_bound({address}); i != remotes_.end() && i->first.address == address; ++i)
     for (const auto& [use, handle] : i->second.shared) {
       // This table, the registry under the serial, the registry under the id and the caller hold references, too.
@@ -530,7 +530,7 @@ lineage handle_table::lineage_in_use(const actor_address& address, caf::actor_id
 void handle_table::pin(caf::actor_id key) {
   if (rules_.shares_registry) return;
   const auto is_registered = system_.registry().get(key) != nullptr;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (is_registered && !pins_.contains(key)) return; // by the program
   pins_[key] = services_->now_ms() + reference_grace_ms;
   context_.plan_sweep();
@@ -541,7 +541,7 @@ void handle_table::pin(caf::actor_id key) {
 void handle_table::hold(const identity& node, std::span<const reference> refs) {
   const bool is_own = context_.channels->is_own(node);
   for (const auto& ref : refs) {
-    std::unique_lock guard{mutex_};
+    mutex_lock guard{mutex_};
     const auto held = references_.hold(ref, node, is_own, services_->now_ms());
     guard.unlock();
     if (held.reason) context_.channels->send_down(node, ref, *held.reason);
@@ -549,7 +549,7 @@ void handle_table::hold(const identity& node, std::span<const reference> refs) {
     compat::on_termination(held.to_follow, [this, weak = context_.weak_from_this(), ref](const caf::error& reason) {
       const auto context = weak.lock();
       if (!context) return;
-      std::unique_lock ending{mutex_};
+      mutex_lock ending{mutex_};
       const auto holders = references_.ended(ref, reason, services_->now_ms());
       ending.unlock();
       for (const auto& holder : holders) context->channels->send_down(holder, ref, reason);
@@ -558,7 +558,7 @@ void handle_table::hold(const identity& node, std::span<const reference> refs) {
 }
 
 void handle_table::release(const identity& node, std::span<const reference> refs) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   for (const auto& ref : refs) references_.release(ref, node, services_->now_ms());
 }
 
@@ -580,7 +580,7 @@ bool handle_table::awaits_way_to(const identity& at) {
 void handle_table::down(const actor_address& address, const caf::error& reason, compat::host_type* host) {
   handles ending;
   {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     for (auto i = remotes_.lower_bound({address}); i != remotes_.end() && i->first.address == address; ++i) {
       i->second.is_held = false;
       for_each_live(i->second, [&](const auto& handle) { ending.push_back(handle); });
@@ -591,7 +591,7 @@ void handle_table::down(const actor_address& address, const caf::error& reason, 
 
 void handle_table::gone(const std::vector<engine_gone>& ends, compat::host_type* host) {
   std::vector<handles> ending;
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   for (const auto& end : ends) {
     watches_.erase(end.engine);
     // The connections have seen this report first. So this one is a later one, or goes through another node.
@@ -632,13 +632,13 @@ void handle_table::gone(const std::vector<engine_gone>& ends, compat::host_type*
 }
 
 void handle_table::reached(const identity& at) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (const auto known = watches_.find(at); known != watches_.end()) known->second.is_reached = true;
 }
 
 /// The node may have restarted, or messages may have been lost with the last link.
 void handle_table::link_up(const identity& node) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   references_by_node holds;
   for (auto i = remotes_.lower_bound({{node}}); i != remotes_.end() && i->first.address.at == node; ++i)
     if (i->second.is_held && i->first.address.ref) holds[node].push_back(i->first.address.ref);
@@ -657,25 +657,29 @@ void handle_table::tell(call_kind kind, const references_by_node& refs) {
 
 // --- for the channel_factory ---
 
-void handle_table::watch_node(const table_lock&, const identity& node) {
+void handle_table::watch_node(const table_lock& lock, const identity& node) {
+  lock.assume(mutex_);
   watch_of(node);
   context_.plan_sweep();
 }
 
-handle_table::handles handle_table::proxies_of(const table_lock&, const actor_address& address) const {
+handle_table::handles handle_table::proxies_of(const table_lock& lock, const actor_address& address) const {
+  lock.assume(mutex_);
   handles live;
   if (const auto known = remotes_.find({address}); known != remotes_.end())
     for_each_live(known->second, [&live](const auto& handle) { live.push_back(handle); });
   return live;
 }
 
-bool handle_table::has_proxies_at(const table_lock&, const identity& at) const {
+bool handle_table::has_proxies_at(const table_lock& lock, const identity& at) const {
+  lock.assume(mutex_);
   const auto next = remotes_.lower_bound({{at}});
   return next != remotes_.end() && next->first.address.at == at;
 }
 
-bool handle_table::take_proxies(const table_lock&, const identity& at,
+bool handle_table::take_proxies(const table_lock& lock, const identity& at,
                                 const std::function<bool(remote_actor&)>& is_meant, handles& ending) {
+  lock.assume(mutex_);
   bool has_others = false;
   const auto take = [&](entry& e, const auto& handle) {
     auto& remote = as_remote(handle);
@@ -689,7 +693,8 @@ bool handle_table::take_proxies(const table_lock&, const identity& at,
   return !has_others;
 }
 
-void handle_table::release_all(const table_lock&, const identity& node) {
+void handle_table::release_all(const table_lock& lock, const identity& node) {
+  lock.assume(mutex_);
   references_.release_all(node, services_->now_ms());
 }
 
@@ -735,7 +740,7 @@ void handle_table::give_up(const handles& unreached) {
 bool handle_table::drop_unused(entry& e, handles& dropped) {
   bool has_live = false;
   for (auto* group : {&e.shared, &e.with_options})
-    std::erase_if(*group, [&](const auto& listed) {
+    std::erase_if(*group, [&](const auto& listed) HANSE_REQUIRES(mutex_) {
       const auto& handle = listed.second;
       if (!compat::is_last_handle(handle) || is_observed(handle).value_or(true)) {
         has_live |= !as_remote(handle).has_ended();
@@ -824,7 +829,7 @@ void handle_table::sweep_named(handles& dropped) {
 }
 
 void handle_table::close() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   is_closed_ = true;
   handles dropped;
   sweep_pins(UINT64_MAX, dropped);

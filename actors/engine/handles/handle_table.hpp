@@ -17,6 +17,7 @@
 //   `is_ending` keeps the table from giving them out again.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/handles/channel_factory.hpp"
 #include "hanse/actors/engine/handles/reference_table.hpp"
 
@@ -144,7 +145,7 @@ public:
 
   // --- for the channel_factory, whose state this lock guards, too ---
 
-  [[nodiscard]] table_lock lock() { return table_lock{mutex_}; }
+  [[nodiscard]] table_lock lock() HANSE_LOCKING(acquire_capability(mutex_)) { return table_lock{mutex_}; }
 
   void watch_node(const table_lock&, const identity& node);
   handles proxies_of(const table_lock&, const actor_address& address) const; ///< those that have not ended
@@ -217,31 +218,32 @@ private:
   };
   using references_by_node = std::map<identity, std::vector<reference>>;
 
-  const entry_index& index();
-  entry_map::iterator erase(entry_map::iterator listed);
+  const entry_index& index() HANSE_REQUIRES(mutex_);
+  entry_map::iterator erase(entry_map::iterator listed) HANSE_REQUIRES(mutex_);
   bool is_durable(const identity& source) const;
-  bool has_capacity_for(const identity& peer, handles& dropped);
+  bool has_capacity_for(const identity& peer, handles& dropped) HANSE_REQUIRES(mutex_);
   caf::strong_actor_ptr add(const table_lock& lock, const key& k, const usage& use, const remote_options& options,
-                            const identity& peer, handle_origin origin, caf::actor_id same_as = 0);
+                            const identity& peer, handle_origin origin, caf::actor_id same_as = 0)
+      HANSE_REQUIRES(mutex_);
   bool proves_sender(const actor_address& sender, const caller_info& who, const lineage& named) const;
   std::optional<actor_home> home_of(const key& k, const handle_origin& origin) const;
   void identify(const table_lock& lock, const key& k, entry& e, const identity& peer,
-                const std::optional<actor_home>& home);
-  void find_host(const table_lock& lock, const key& k, entry& e, const identity& peer);
+                const std::optional<actor_home>& home) HANSE_REQUIRES(mutex_);
+  void find_host(const table_lock& lock, const key& k, entry& e, const identity& peer) HANSE_REQUIRES(mutex_);
   caf::node_id node_of_unproven(const identity& signer) const;
   caf::strong_actor_ptr host_of_home(const caf::node_id& process);
-  identity host_of(const actor_address& address) const;
-  void begin_holding(const actor_address& address, entry& e, references_by_node& holds);
-  watch& watch_of(const identity& at);
+  identity host_of(const actor_address& address) const HANSE_REQUIRES(mutex_);
+  void begin_holding(const actor_address& address, entry& e, references_by_node& holds) HANSE_REQUIRES(mutex_);
+  watch& watch_of(const identity& at) HANSE_REQUIRES(mutex_);
   template <class Predicate>
-  handles select(const identity& at, Predicate is_selected);
-  bool awaits_way_to(const identity& at);
+  handles select(const identity& at, Predicate is_selected) HANSE_REQUIRES(mutex_);
+  bool awaits_way_to(const identity& at) HANSE_REQUIRES(mutex_);
   void tell(call_kind kind, const references_by_node& refs);
-  bool drop_unused(entry& e, handles& dropped);
-  void sweep_entries(time_ms now, sweep_result& swept);
-  void sweep_watches(time_ms now, sweep_result& swept);
-  void sweep_pins(time_ms now, handles& dropped);
-  void sweep_named(handles& dropped);
+  bool drop_unused(entry& e, handles& dropped) HANSE_REQUIRES(mutex_);
+  void sweep_entries(time_ms now, sweep_result& swept) HANSE_REQUIRES(mutex_);
+  void sweep_watches(time_ms now, sweep_result& swept) HANSE_REQUIRES(mutex_);
+  void sweep_pins(time_ms now, handles& dropped) HANSE_REQUIRES(mutex_);
+  void sweep_named(handles& dropped) HANSE_REQUIRES(mutex_);
 
   proxy_context& context_;
   caf::actor_system& system_;
@@ -252,20 +254,25 @@ private:
   std::atomic<std::uint64_t> epoch_;
   std::atomic<bool> is_closed_{false};
 
-  std::mutex mutex_; ///< guards the members below
-  std::map<key, entry> remotes_;
-  std::unique_ptr<entry_index> index_; ///< of `remotes_`; the first search makes it, so other nodes pay nothing for it
-  quota<> remote_shares_{services_->capacity().remote_handles};
-  std::map<identity, watch> watches_;
-  reference_table references_{services_->capacity().held_references};
-  std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
-  std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
-  std::map<identity, identity> hosts_, earlier_hosts_; ///< of `note_host`, since the last sweep and the one before
+  /// Its holder may lock the session_table, a session or a proxy. It only tries the lock of a CAF actor.
+  checked_mutex mutex_;
+  std::map<key, entry> remotes_ HANSE_GUARDED_BY(mutex_);
+  /// Of `remotes_`; the first search makes it, so other nodes pay nothing for it.
+  std::unique_ptr<entry_index> index_ HANSE_GUARDED_BY(mutex_);
+  quota<> remote_shares_ HANSE_GUARDED_BY(mutex_){services_->capacity().remote_handles};
+  std::map<identity, watch> watches_ HANSE_GUARDED_BY(mutex_);
+  reference_table references_ HANSE_GUARDED_BY(mutex_){services_->capacity().held_references};
+  /// Key in CAF's registry -> when it is removed.
+  std::unordered_map<caf::actor_id, time_ms> pins_ HANSE_GUARDED_BY(mutex_);
+  /// Of `note_call` -> when it is forgotten.
+  std::map<std::pair<actor_address, identity>, time_ms> calls_ HANSE_GUARDED_BY(mutex_);
+  /// Of `note_host`, since the last sweep and the one before.
+  std::map<identity, identity> hosts_ HANSE_GUARDED_BY(mutex_), earlier_hosts_ HANSE_GUARDED_BY(mutex_);
   /// See `register_named`. An actor stays in the registry for as long as anybody else has its handle.
-  std::map<caf::actor_id, caf::weak_actor_ptr> named_, newly_named_;
-  time_ms renewed_ms_, calls_pruned_ms_ = 0;
-  std::size_t requests_since_search_ = 0; ///< see `has_capacity_for`
-  bool has_new_proxies_ = false;          ///< since the last sweep, if it `sweeps_early`
+  std::map<caf::actor_id, caf::weak_actor_ptr> named_ HANSE_GUARDED_BY(mutex_), newly_named_ HANSE_GUARDED_BY(mutex_);
+  time_ms renewed_ms_ HANSE_GUARDED_BY(mutex_), calls_pruned_ms_ HANSE_GUARDED_BY(mutex_) = 0;
+  std::size_t requests_since_search_ HANSE_GUARDED_BY(mutex_) = 0; ///< see `has_capacity_for`
+  bool has_new_proxies_ HANSE_GUARDED_BY(mutex_) = false;          ///< since the last sweep, if it `sweeps_early`
 };
 
 } // namespace hanse::internal

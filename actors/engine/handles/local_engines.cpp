@@ -1,6 +1,7 @@
 // See local_engines.hpp.
 #include "hanse/actors/engine/handles/local_engines.hpp"
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/caf_private/internal/awaited_responses.hpp"
 #include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
@@ -23,37 +24,37 @@ struct open_hosting {
 };
 
 struct {
-  std::mutex mutex;
-  std::unordered_map<const caf::actor_control_block*, listed_engine> all;
-  std::list<open_hosting> hostings;
+  checked_mutex mutex;
+  std::unordered_map<const caf::actor_control_block*, listed_engine> all HANSE_GUARDED_BY(mutex);
+  std::list<open_hosting> hostings HANSE_GUARDED_BY(mutex);
 } engines_here;
 
 } // namespace
 
 void list_engine(const caf::strong_actor_ptr& actor, const local_engine_info& info) {
   if (engine_watcher::current) engine_watcher::current->is_listed(info);
-  const std::lock_guard guard{engines_here.mutex};
+  const mutex_lock guard{engines_here.mutex};
   engines_here.all[actor.get()] = {caf::weak_actor_ptr{actor.get()}, info};
 }
 
 void unlist_engine(const caf::strong_actor_ptr& actor, const identity& id) {
-  const std::lock_guard guard{engines_here.mutex};
+  const mutex_lock guard{engines_here.mutex};
   const auto i = engines_here.all.find(actor.get());
   if (i != engines_here.all.end() && i->second.info.who.id == id) engines_here.all.erase(i);
 }
 
 local_engine_info engine_info_of(const caf::strong_actor_ptr& actor) {
-  const std::lock_guard guard{engines_here.mutex};
+  const mutex_lock guard{engines_here.mutex};
   const auto i = engines_here.all.find(actor.get());
   return i == engines_here.all.end() ? local_engine_info{} : i->second.info;
 }
 
 std::shared_ptr<void> begin_hosting(caf::actor_system& system) {
-  std::unique_lock guard{engines_here.mutex};
+  mutex_lock guard{engines_here.mutex};
   const auto begun = engines_here.hostings.insert(engines_here.hostings.end(), {&system, system.latest_actor_id()});
   guard.unlock();
   return {nullptr, [begun](void*) {
-            std::unique_lock ending{engines_here.mutex};
+            mutex_lock ending{engines_here.mutex};
             const auto waiters = std::move(begun->waiters);
             engines_here.hostings.erase(begun);
             ending.unlock();
@@ -62,7 +63,7 @@ std::shared_ptr<void> begin_hosting(caf::actor_system& system) {
 }
 
 bool await_hosting(const caf::strong_actor_ptr& actor, const std::function<void()>& then) {
-  const std::lock_guard guard{engines_here.mutex};
+  const mutex_lock guard{engines_here.mutex};
   const auto hosting = std::ranges::find_if(engines_here.hostings, [&actor](const open_hosting& h) {
     return h.system == actor->home_system && h.latest_before < actor->id();
   });

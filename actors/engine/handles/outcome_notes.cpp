@@ -8,7 +8,7 @@ namespace hanse::internal {
 void outcome_notes::add(caf::actor_id asked, const caf::error& why, request_outcome outcome) {
   constexpr std::size_t unswept_notes_min = 256;
   if (!why || why.context().empty()) return;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (notes_.size() >= sweep_at_) {
     std::erase_if(notes_, [](const auto& noted) { return compat::is_last_copy(noted.second.context); });
     sweep_at_ = 2 * notes_.size() + unswept_notes_min;
@@ -17,7 +17,7 @@ void outcome_notes::add(caf::actor_id asked, const caf::error& why, request_outc
 }
 
 std::optional<request_outcome> outcome_notes::find(caf::actor_id asked, const caf::error& why) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto found = notes_.find({compat::content_address(why.context()), asked});
   return found == notes_.end() ? std::nullopt : std::optional{found->second.outcome};
 }

@@ -3,10 +3,10 @@
 // address finds the outcome, for as long as a caller has a copy.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/outcomes.hpp"
 
 #include <map>
-#include <mutex>
 
 namespace hanse::internal {
 
@@ -23,9 +23,10 @@ private:
     request_outcome outcome = request_outcome::in_doubt;
   };
 
-  std::mutex mutex_; ///< guards the members below
-  std::map<std::pair<const void*, caf::actor_id>, note> notes_;
-  std::size_t sweep_at_ = 0; ///< the number of notes at which those of forgotten errors are erased
+  checked_mutex mutex_;
+  std::map<std::pair<const void*, caf::actor_id>, note> notes_ HANSE_GUARDED_BY(mutex_);
+  /// The number of notes at which those of forgotten errors are erased.
+  std::size_t sweep_at_ HANSE_GUARDED_BY(mutex_) = 0;
 };
 
 } // namespace hanse::internal

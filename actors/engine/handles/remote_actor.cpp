@@ -118,7 +118,7 @@ void remote_actor::kill_proxy(compat::host_type* host, caf::error reason) {
 void remote_actor::end(caf::error reason, const caf::error& why, compat::host_type* host) {
   std::vector<outgoing> lost;
   {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     if (!has_ended_) logs_next_drop_ = ends_at_loss && reason == errc::unreachable && !channel_->connected();
     has_ended_ = true;
     for (auto i = pending_.begin(); why && i != pending_.end();) {
@@ -200,11 +200,10 @@ void remote_actor::take_exit(const caf::exit_msg& exit, compat::host_type* host)
 // --- what it stands for ---
 
 void remote_actor::learn(const engine_interface& interface) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   bind(interface);
 }
 
-/// Precondition: the mutex is locked.
 const remote_actor::binding& remote_actor::bind(const engine_interface& interface) {
   for (const auto& b : bindings_)
     if (b.interface.handlers.data() == interface.handlers.data() && b.interface.protocol == interface.protocol)
@@ -223,7 +222,7 @@ const remote_actor::binding& remote_actor::bind(const engine_interface& interfac
 }
 
 bool remote_actor::speak_for(const caller_info& who, const caf::weak_actor_ptr& gateway) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (!who_) {
     who_ = who;
     gateway_ = gateway;
@@ -233,7 +232,7 @@ bool remote_actor::speak_for(const caller_info& who, const caf::weak_actor_ptr& 
 }
 
 caller_info remote_actor::caller() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (!who_) return {where.at, where.ref ? where.at : identity{}};
   auto who = *who_;
   guard.unlock();
@@ -242,7 +241,7 @@ caller_info remote_actor::caller() {
 }
 
 caf::weak_actor_ptr remote_actor::gateway() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return gateway_;
 }
 
@@ -333,7 +332,7 @@ const remote_actor::plan& remote_actor::usual_plan_for(const outgoing& message, 
   if (key == last_key) return last;
   plan made;
   {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     for (const auto& b : bindings_)
       for (const auto& h : b.interface.handlers)
         if (!made.handler && message.kind == call_kind::call && h.arguments.compare(types) == 0)
@@ -406,7 +405,7 @@ std::uint32_t remote_actor::ttl_until(time_ms deadline_ms) const {
 // --- outcomes ---
 
 std::size_t remote_actor::await_answer(post& p, outgoing&& message, const plan& how, compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (!options.reliable && pending_.size() >= proxy_pending_max) { // the router limits reliable messages
     guard.unlock();
     fail(std::move(message), to_caf(error{errc::queue_full, "too many requests wait for answers"}), host);
@@ -424,7 +423,7 @@ void remote_actor::take_answer(const answer& a, compat::host_type* host) {
     if (a.fault->code != errc::queue_full) channel_->receiver_may_have_changed();
     return fail({}, to_caf(*a.fault), host);
   }
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   auto found = pending_.extract(a.token);
   guard.unlock();
   if (!found.empty()) finish(std::move(found.mapped()), a, host);

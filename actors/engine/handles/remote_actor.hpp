@@ -12,6 +12,7 @@
 #pragma once
 
 #include "hanse/actors/base/internal/departures.hpp"
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/handles/channel.hpp"
 
 #include <list>
@@ -165,7 +166,7 @@ private:
   bool remove_backlink(caf::abstract_actor* other) override;
   void follow_stream(outgoing& message, compat::host_type* host);
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
-  const binding& bind(const engine_interface& interface);
+  const binding& bind(const engine_interface& interface) HANSE_REQUIRES(mutex_);
   const plan& usual_plan_for(const outgoing& message, call_form form);
   void name_sender(plan& how, const caf::strong_actor_ptr& sender);
   expected<caf::message> read_answer(const pending& request, const answer& a, const checked_call& call);
@@ -180,12 +181,12 @@ private:
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
 
-  std::mutex mutex_; ///< guards the members below
-  std::list<binding> bindings_;
-  std::unordered_map<std::uint64_t, pending> pending_; ///< by the token of their posts
-  std::uint64_t last_token_ = 0;
-  std::optional<caller_info> who_;
-  caf::weak_actor_ptr gateway_;
+  checked_mutex mutex_;
+  std::list<binding> bindings_ HANSE_GUARDED_BY(mutex_);
+  std::unordered_map<std::uint64_t, pending> pending_ HANSE_GUARDED_BY(mutex_); ///< by the token of their posts
+  std::uint64_t last_token_ HANSE_GUARDED_BY(mutex_) = 0;
+  std::optional<caller_info> who_ HANSE_GUARDED_BY(mutex_);
+  caf::weak_actor_ptr gateway_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::internal

@@ -23,7 +23,7 @@ caf::message abort_at_hole(std::uint64_t reader_flow) {
 std::uint64_t remote_streams::sent(const compat::stream_step& step, const caf::strong_actor_ptr& sender,
                                    const caf::strong_actor_ptr& proxy) {
   const auto serial = remote_actor::of(proxy)->serial;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (sender && (step.what == step_kind::opens || step.what == step_kind::accepts))
     ends_[{step.is_from_source() ? serial : sender->id(), step.reader_flow}] = {caf::weak_actor_ptr{sender.get()},
                                                                                 serial, step};
@@ -38,7 +38,7 @@ std::uint64_t remote_streams::sent(const compat::stream_step& step, const caf::s
 void remote_streams::received(caf::message& content, std::uint64_t number, caf::actor_id receiver) {
   const auto step = compat::stream_step_of(content);
   if (!step.is_from_source()) return;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto end = ends_.find({receiver, step.reader_flow});
   if (end == ends_.end()) return;
   end->second.silent_ms = 0;
@@ -48,7 +48,7 @@ void remote_streams::received(caf::message& content, std::uint64_t number, caf::
 }
 
 void remote_streams::left(const caf::strong_actor_ptr& proxy, std::uint64_t reader_flow, std::uint64_t number) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   auto& [reader, last] = unchecked_[{remote_actor::of(proxy)->serial, reader_flow}];
   reader = caf::weak_actor_ptr{proxy.get()};
   last = std::max(last, number);
@@ -56,7 +56,7 @@ void remote_streams::left(const caf::strong_actor_ptr& proxy, std::uint64_t read
 
 bool remote_streams::check(const caf::strong_actor_ptr& reader, std::uint64_t reader_flow, std::uint64_t number,
                            compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto end = ends_.find({reader->id(), reader_flow});
   if (end == ends_.end() || end->second.last_number >= number) return true;
   ends_.erase(end);
@@ -69,7 +69,7 @@ bool remote_streams::check(const caf::strong_actor_ptr& reader, std::uint64_t re
 void remote_streams::end_those(const std::function<bool(local_end&)>& is_meant, const caf::error& why,
                                compat::host_type* host) {
   std::vector<local_end> ending;
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   for (auto i = ends_.begin(); i != ends_.end();)
     if (const auto here = i++; is_meant(here->second)) ending.push_back(std::move(ends_.extract(here).mapped()));
   guard.unlock();
@@ -83,7 +83,7 @@ void remote_streams::fail(const compat::stream_step& step, const caf::strong_act
   const auto serial = remote_actor::of(proxy)->serial;
   // An abort that has found room and has failed all the same has no link, and then the reader's node ends the stream.
   if (step.is_from_source() && (step.what != step_kind::aborts || why == errc::queue_full || why == errc::table_full)) {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     unreported_.try_emplace({serial, step.reader_flow}, caf::weak_actor_ptr{proxy.get()}, why);
   }
   const auto is_meant = [&](const local_end& end) {
@@ -97,7 +97,7 @@ void remote_streams::lose(const caf::strong_actor_ptr& proxy, const caf::error& 
   const auto serial = remote_actor::of(proxy)->serial;
   // A source that has an exit reason of its own has ended its streams, and its last batches may still be on their way.
   const bool has_quit = !reason || reason.category() != caf::type_id_v<errc>;
-  const auto is_meant = [&](local_end& end) {
+  const auto is_meant = [&](local_end& end) HANSE_REQUIRES(mutex_) {
     if (end.proxy != serial) return false;
     if (end.began.is_from_source() && !has_quit) // the reader may still be there
       unreported_.try_emplace({serial, end.began.reader_flow}, caf::weak_actor_ptr{proxy.get()}, reason);
@@ -112,7 +112,7 @@ void remote_streams::sweep(time_ms now) {
     if (end.has_source_quit && end.silent_ms == 0) end.silent_ms = now;
     return compat::handle_count(end.actor) == 0 || (end.has_source_quit && now >= end.silent_ms + ttl_default_ms);
   };
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (ends_.empty() && unreported_.empty() && unchecked_.empty()) return;
   guard.unlock();
   end_those(is_over, to_caf(error{errc::engine_down, "the source has ended, and the rest of its stream has not come"}),

@@ -6,6 +6,7 @@
 // them at the next sweep, which reveals a hole at the end. The few messages of a reader are always reliable.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/caf_private/stream_messages.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
@@ -54,11 +55,12 @@ private:
 
   void end_those(const std::function<bool(local_end&)>& is_meant, const caf::error& why, compat::host_type* host);
 
-  std::mutex mutex_; ///< guards the members below
-  std::map<stream_key, local_end> ends_;
+  checked_mutex mutex_;
+  std::map<stream_key, local_end> ends_ HANSE_GUARDED_BY(mutex_);
   std::map<stream_key, std::pair<caf::weak_actor_ptr, caf::error>>
-      unreported_; ///< remote readers, and why their streams broke
-  std::map<stream_key, std::pair<caf::weak_actor_ptr, std::uint64_t>> unchecked_; ///< of `left`
+      unreported_ HANSE_GUARDED_BY(mutex_); ///< remote readers, and why their streams broke
+  /// Of `left`.
+  std::map<stream_key, std::pair<caf::weak_actor_ptr, std::uint64_t>> unchecked_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::internal

@@ -3,12 +3,12 @@
 // its new options do not set, so that no engine is opened by an omission.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/name_bindings.hpp"
 #include "hanse/protocols/routing/engine_access.hpp"
 
 #include <list>
-#include <mutex>
 
 namespace hanse::internal {
 
@@ -37,17 +37,17 @@ public:
   void note_start(const identity& engine, const error& thrown);
   error thrown_at_start(const identity& engine) const;
 
-  std::mutex bindings_mutex;                    ///< guards the next member
-  std::map<std::string, name_binding> bindings; ///< for name_bindings.cpp
+  checked_mutex bindings_mutex;
+  std::map<std::string, name_binding> bindings HANSE_GUARDED_BY(bindings_mutex); ///< for name_bindings.cpp
 
 private:
-  mutable std::mutex mutex_; ///< guards the members below
-  std::map<std::string, identity> reserved_;
-  std::map<identity, std::string> hosted_; ///< also some that have ended
-  std::size_t swept_at_ = 0;               ///< the size of `hosted_` after the last sweep
-  std::map<identity, access_rules> rules_;
-  std::list<identity> order_; ///< of `rules_`, the oldest first
-  std::map<identity, error> thrown_;
+  mutable checked_mutex mutex_;
+  std::map<std::string, identity> reserved_ HANSE_GUARDED_BY(mutex_);
+  std::map<identity, std::string> hosted_ HANSE_GUARDED_BY(mutex_); ///< also some that have ended
+  std::size_t swept_at_ HANSE_GUARDED_BY(mutex_) = 0;               ///< the size of `hosted_` after the last sweep
+  std::map<identity, access_rules> rules_ HANSE_GUARDED_BY(mutex_);
+  std::list<identity> order_ HANSE_GUARDED_BY(mutex_); ///< of `rules_`, the oldest first
+  std::map<identity, error> thrown_ HANSE_GUARDED_BY(mutex_);
 };
 
 /// Prepares the rules of an engine that the node's program spawns, with the earlier rules that it keeps.

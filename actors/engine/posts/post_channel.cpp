@@ -78,7 +78,7 @@ bool post_channel::send(remote_actor& to, outgoing&& message, compat::host_type*
     return false;
   }
   if (state_->holds_back && !message.overtakes) {
-    std::unique_lock guard{state_->mutex};
+    mutex_lock guard{state_->mutex};
     if (auto* const waiting = state_->held.find(queue_of(to, message))) {
       if (waiting->size() < proxy_pending_max) {
         waiting->push_back({to.handle(), this, std::move(message)});
@@ -230,7 +230,7 @@ void post_channel::pace_stream(const remote_actor& to, outgoing& message, std::s
 
 /// Holds back the messages that follow `blocker`. Returns the queue for `release`.
 caf::actor_id post_channel::hold_back(const remote_actor& to, const outgoing& blocker) {
-  const std::lock_guard guard{state_->mutex};
+  const mutex_lock guard{state_->mutex};
   state_->holds_back = true;
   const auto queue = queue_of(to, blocker);
   state_->held.block(queue);
@@ -240,7 +240,7 @@ caf::actor_id post_channel::hold_back(const remote_actor& to, const outgoing& bl
 /// Sends the messages of a queue until one of them blocks it again.
 void post_channel::release(caf::actor_id queue, compat::host_type* host) {
   while (true) {
-    std::unique_lock guard{state_->mutex};
+    mutex_lock guard{state_->mutex};
     auto next = state_->held.release(queue);
     state_->holds_back = !state_->held.empty();
     guard.unlock();

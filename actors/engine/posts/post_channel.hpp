@@ -8,6 +8,7 @@
 // - A message of a stream waits if the stream's unconfirmed messages would exceed the router's window.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/protocols/routing/caller_end.hpp"
 
@@ -28,8 +29,8 @@ public:
     std::atomic<reader> reads{reader::unknown};
     std::atomic<bool> has_asked_for_bursts{false}, takes_bursts{false}; ///< of reliable calls
     std::atomic<bool> holds_back{false};                                ///< saves the usual message a lock
-    std::mutex mutex;                                                   ///< guards `held`
-    blocked_queues<caf::actor_id, held_message> held;                   ///< see `queue_of`
+    checked_mutex mutex;
+    blocked_queues<caf::actor_id, held_message> held HANSE_GUARDED_BY(mutex); ///< see `queue_of`
   };
 
   explicit post_channel(const remote_actor& proxy,

@@ -29,7 +29,7 @@ session_resources::session_resources(services_ptr services, router_actor router,
 
 expected<unit> session_resources::charge(const identity& peer, bool is_own, std::size_t size) {
   const bool is_established = services->capacity().nodes->is_established(peer);
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const bool fits = is_own ? memory_bytes_ == 0 || shares_.used() + size <= memory_bytes_
                            : shares_.has_room(peer, size, is_established);
   if (!fits)
@@ -43,34 +43,34 @@ expected<unit> session_resources::charge(const identity& peer, bool is_own, std:
 }
 
 void session_resources::give_back(const identity& peer, std::size_t size) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   shares_.give_back(peer, size);
 }
 
 bool session_resources::has_spare_capacity(const identity& peer) {
   const auto bound = memory_bytes_ != 0 ? memory_bytes_ : foreign_session_bytes_max;
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return shares_.held(peer) <= session_lead_bytes_max && shares_.used() <= bound / session_lead_part;
 }
 
 void session_resources::add_key(const key_pair& key) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   keys_.insert_or_assign(key.identity(), key);
 }
 
 void session_resources::remove_key(const identity& engine) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   keys_.erase(engine);
 }
 
 std::optional<key_pair> session_resources::key_of(const identity& source) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto found = keys_.find(source);
   return found == keys_.end() ? std::nullopt : std::optional{found->second};
 }
 
 void session_resources::note_ready(std::shared_ptr<session> ready, compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   ready_.push_back(std::move(ready));
   const bool is_first = ready_.size() == 1;
   guard.unlock();
@@ -82,20 +82,20 @@ void session_resources::wake_router(compat::host_type* host) const {
 }
 
 std::vector<std::shared_ptr<session>> session_resources::take_ready() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return std::exchange(ready_, {});
 }
 
 // --- hold_back_queue ---
 
 void hold_back_queue::block() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   ++blockers_;
 }
 
 /// The queue stays blocked until it is empty, so that no other thread overtakes what waits.
 void hold_back_queue::resume(compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   while (blockers_ == 1 && !waiting_.empty()) {
     auto next = std::move(waiting_.front());
     waiting_.pop_front();
@@ -108,7 +108,7 @@ void hold_back_queue::resume(compat::host_type* host) {
 }
 
 void hold_back_queue::run_in_order(work next, compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (blockers_ != 0) {
     ++resources_->held_back;
     return waiting_.push_back(std::move(next));
@@ -136,7 +136,7 @@ session::~session() {
 /// `write` adds a frame of `size` bytes in the name of `source`, which is none for the node. It runs under the lock.
 template <class Add>
 expected<unit> session::add(const identity& source, std::size_t size, compat::host_type* host, Add write) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (broken_.code != errc::none) return broken_;
   if (const auto needed = machine_.unconfirmed_bytes() + size + session_frame_head_max; needed > charged_) {
     const auto more = needed - charged_ + session_charge_step;
@@ -178,20 +178,22 @@ expected<unit> session::send(const session_frame& frame, parts more, compat::hos
   auto size = frame.body.size() + frame.homes.size();
   for (const auto& part : more) size += part.size();
   const auto source = frame.is == session_frame::kind::tell ? frame.from : identity{};
-  return add(source, size, host, [&](const auto& now) { machine_.add(frame, more, now()); });
+  return add(source, size, host, [&](const auto& now) HANSE_REQUIRES(mutex_) { machine_.add(frame, more, now()); });
 }
 
 expected<unit> session::send_in_burst(std::uint64_t key, const session_frame& frame, byte_view header,
                                       byte_view arguments, compat::host_type* host) {
-  return add(frame.from, frame.homes.size() + header.size() + arguments.size(), host, [&](const auto& now) {
-    if (!machine_.join_burst(key, header, arguments)) machine_.begin_burst(key, frame, header, arguments, now());
-  });
+  return add(frame.from, frame.homes.size() + header.size() + arguments.size(), host,
+             [&](const auto& now) HANSE_REQUIRES(mutex_) {
+               if (!machine_.join_burst(key, header, arguments))
+                 machine_.begin_burst(key, frame, header, arguments, now());
+             });
 }
 
 expected<unit> session::ask(session_frame frame, parts more, on_answer done, compat::host_type* host) {
   auto size = frame.homes.size();
   for (const auto& part : more) size += part.size();
-  return add(frame.from, size, host, [&](const auto& now) {
+  return add(frame.from, size, host, [&](const auto& now) HANSE_REQUIRES(mutex_) {
     frame.number = ++last_request_;
     requests_.emplace_hint(requests_.end(), frame.number, std::move(done));
     machine_.add(frame, more, now());
@@ -240,33 +242,33 @@ bool session::introduce(const identity& engine) {
 }
 
 void session::forget_signer(const identity& engine) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   own_signers_.erase(engine);
 }
 
 void session::break_off(const error& why) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (broken_.code == errc::none) broken_ = why;
   notify_router(guard, nullptr);
 }
 
 bool session::is_busy() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return open_requests_ != 0 || machine_.unconfirmed_bytes() != 0;
 }
 
 bool session::may_lose_messages() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.has_unconfirmed_message() || (machine_.unconfirmed_bytes() != 0 && !requests_.empty());
 }
 
 std::optional<time_ms> session::oldest_unconfirmed_ms() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.oldest_ms();
 }
 
 session::ready_chunks session::take_chunks(std::uint64_t& last_token) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   is_router_notified_ = false;
   ready_chunks out{.chunks = {}, .broken = broken_};
   while (!is_paused_ && broken_.code == errc::none) {
@@ -278,13 +280,13 @@ session::ready_chunks session::take_chunks(std::uint64_t& last_token) {
 }
 
 void session::confirm(std::uint64_t token) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   machine_.confirm(token);
   note_confirmed(guard);
 }
 
 bool session::confirm_bytes(std::uint64_t received) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto before = machine_.unconfirmed_bytes();
   machine_.confirm_bytes(received);
   const bool has_advanced = machine_.unconfirmed_bytes() < before;
@@ -293,7 +295,7 @@ bool session::confirm_bytes(std::uint64_t received) {
 }
 
 void session::send_all_again() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   machine_.send_all_again();
   notify_router(guard, nullptr);
 }
@@ -306,41 +308,41 @@ void session::note_confirmed(std::unique_lock<std::mutex>& guard) {
 }
 
 bool session::pause(std::uint64_t token) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.send_again(token) && !std::exchange(is_paused_, true);
 }
 
 void session::resume() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (std::exchange(is_paused_, false)) notify_router(guard, nullptr);
 }
 
 // --- receiving ---
 
 ordered_session::origin session::origin_of(const session_chunk& chunk) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.origin_of(chunk);
 }
 
 expected<std::vector<session_frame>> session::receive(const session_chunk& chunk) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.receive(chunk);
 }
 
 bool session::has_heard_peer() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.peer_number() != 0;
 }
 
 session_chunk session::receipt() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.receipt();
 }
 
 expected<bool> session::learn_homes(byte_view homes) {
   HANSE_TRY(const auto told, decode_homes(homes, process()));
-  const std::lock_guard guard{mutex_};
-  const auto contradicts = [this](const auto& home) {
+  const mutex_lock guard{mutex_};
+  const auto contradicts = [this](const auto& home) HANSE_REQUIRES(mutex_) {
     const auto known = homes_.find(home.first);
     return known != homes_.end() && known->second != home.second;
   };
@@ -350,23 +352,23 @@ expected<bool> session::learn_homes(byte_view homes) {
 }
 
 std::optional<actor_home> session::home_of(const actor_address& address) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto found = homes_.find(address);
   return found == homes_.end() ? std::nullopt : std::optional{found->second};
 }
 
 void session::forget_homes() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   homes_.clear();
 }
 
 std::size_t session::incomplete_bytes() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return machine_.incomplete_bytes();
 }
 
 session::on_answer session::take_request(std::uint64_t number) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   auto found = requests_.extract(number);
   return found ? std::move(found.mapped()) : on_answer{};
 }
@@ -375,7 +377,7 @@ bool session::take_signer(const session_frame& frame) {
   signature_bytes signature;
   if (frame.body.size() != signature.size()) return false;
   std::ranges::copy(frame.body.view(), signature.begin());
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (!verify_single(frame.from, statement_of_signer(peer, resources_->services->self, machine_.peer_number()),
                      signature))
     return false;
@@ -385,36 +387,36 @@ bool session::take_signer(const session_frame& frame) {
 }
 
 bool session::has_signed(const identity& engine) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return peer_signers_.contains(engine);
 }
 
 void session::take_hello(caf::node_id process) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   process_ = std::move(process);
 }
 
 caf::node_id session::process() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   return process_;
 }
 
 void session::take_welcome(caf::strong_actor_ptr spawn_server) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (!spawn_server_) spawn_server_ = std::move(spawn_server);
   is_welcomed_.notify_all();
 }
 
 expected<caf::strong_actor_ptr> session::await_spawn_server(std::chrono::milliseconds timeout) {
-  std::unique_lock guard{mutex_};
-  if (!is_welcomed_.wait_for(guard, timeout, [this] { return spawn_server_ || has_ended_; }))
+  mutex_lock guard{mutex_};
+  if (!is_welcomed_.wait_for(guard, timeout, [this]() HANSE_REQUIRES(mutex_) { return spawn_server_ || has_ended_; }))
     return error{errc::timed_out, "the node there does not answer; it needs hanse::remoting"};
   if (has_ended_) return broken_;
   return *spawn_server_;
 }
 
 session::remains session::end(const error& why, const error& for_peer) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   broken_ = why;
   has_ended_ = true;
   is_welcomed_.notify_all();

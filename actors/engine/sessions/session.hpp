@@ -10,6 +10,7 @@
 // - An engine signs once before its first frame, so that the peer knows that this node speaks for it.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/engine/handles/channel.hpp"
 #include "hanse/protocols/unicast/internal/ordered_session.hpp"
 
@@ -49,10 +50,10 @@ public:
 private:
   const router_actor router_;
   const std::size_t memory_bytes_;
-  std::mutex mutex_; ///< guards the members below
-  quota<> shares_;
-  std::map<identity, key_pair> keys_;
-  std::vector<std::shared_ptr<session>> ready_;
+  checked_mutex mutex_;
+  quota<> shares_ HANSE_GUARDED_BY(mutex_);
+  std::map<identity, key_pair> keys_ HANSE_GUARDED_BY(mutex_);
+  std::vector<std::shared_ptr<session>> ready_ HANSE_GUARDED_BY(mutex_);
 };
 
 /// Keeps what is sent to one node in order while a handle finds out whether it can use the session. Thread-safe.
@@ -70,8 +71,8 @@ public:
 private:
   const std::shared_ptr<session_resources> resources_;
   std::atomic<std::size_t> blockers_{0};
-  std::mutex mutex_; ///< guards `waiting_`, and changes of `blockers_`
-  std::deque<work> waiting_;
+  checked_mutex mutex_; ///< also guards changes of `blockers_`
+  std::deque<work> waiting_ HANSE_GUARDED_BY(mutex_);
 };
 
 /// Thread-safe. The functions that send fail with the reason for the session's end, or with `engine_down` if the
@@ -174,28 +175,28 @@ private:
   template <class Add>
   expected<unit> add(const identity& source, std::size_t size, compat::host_type* host, Add write);
   void send_in_order(session_frame frame, compat::host_type* host);
-  expected<unit> sign_for(const identity& engine, time_ms now);
-  void note_confirmed(std::unique_lock<std::mutex>& guard);
-  void notify_router(std::unique_lock<std::mutex>& guard, compat::host_type* host);
+  expected<unit> sign_for(const identity& engine, time_ms now) HANSE_REQUIRES(mutex_);
+  void note_confirmed(std::unique_lock<std::mutex>& guard) HANSE_REQUIRES(mutex_);
+  void notify_router(std::unique_lock<std::mutex>& guard, compat::host_type* host) HANSE_REQUIRES(mutex_);
 
   const std::shared_ptr<session_resources> resources_;
   const bool waits_for_hello_;
   std::atomic<bool> has_ended_{false};
   std::atomic<std::size_t> open_requests_{0};
 
-  std::mutex mutex_; ///< guards the members below
+  checked_mutex mutex_; ///< its holder may lock the session_resources, but never a session_table or the handle_table
   std::condition_variable is_welcomed_;
-  ordered_session machine_;
-  error broken_;
-  std::size_t charged_ = 0;
-  bool is_router_notified_ = false, is_paused_ = false;
-  std::map<std::uint64_t, on_answer> requests_;
-  std::uint64_t last_request_ = 0;
-  std::set<identity> own_signers_, peer_signers_;
-  std::size_t signatures_sent_ = 0, signatures_taken_ = 0;
-  caf::node_id process_;
-  std::map<actor_address, actor_home> homes_;
-  std::optional<caf::strong_actor_ptr> spawn_server_;
+  ordered_session machine_ HANSE_GUARDED_BY(mutex_);
+  error broken_ HANSE_GUARDED_BY(mutex_);
+  std::size_t charged_ HANSE_GUARDED_BY(mutex_) = 0;
+  bool is_router_notified_ HANSE_GUARDED_BY(mutex_) = false, is_paused_ HANSE_GUARDED_BY(mutex_) = false;
+  std::map<std::uint64_t, on_answer> requests_ HANSE_GUARDED_BY(mutex_);
+  std::uint64_t last_request_ HANSE_GUARDED_BY(mutex_) = 0;
+  std::set<identity> own_signers_ HANSE_GUARDED_BY(mutex_), peer_signers_ HANSE_GUARDED_BY(mutex_);
+  std::size_t signatures_sent_ HANSE_GUARDED_BY(mutex_) = 0, signatures_taken_ HANSE_GUARDED_BY(mutex_) = 0;
+  caf::node_id process_ HANSE_GUARDED_BY(mutex_);
+  std::map<actor_address, actor_home> homes_ HANSE_GUARDED_BY(mutex_);
+  std::optional<caf::strong_actor_ptr> spawn_server_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::internal

@@ -105,14 +105,14 @@ expected<unit> session_table::start(const node_core& core, const caf::strong_act
 // --- the table ---
 
 std::shared_ptr<session> session_table::find(const identity& peer) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto found = sessions_.find(peer);
   return found == sessions_.end() ? nullptr : found->second;
 }
 
 std::shared_ptr<session> session_table::open(const identity& peer, std::shared_ptr<session> via) {
   auto queue = queue_to(peer);
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (is_closed_) return nullptr;
   auto& place = sessions_[peer];
   if (place) return place;
@@ -126,14 +126,14 @@ std::shared_ptr<session> session_table::open(const identity& peer, std::shared_p
 }
 
 std::vector<std::shared_ptr<session>> session_table::all() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   std::vector<session_ptr> found;
   for (const auto& [peer, s] : sessions_) found.push_back(s);
   return found;
 }
 
 std::shared_ptr<hold_back_queue> session_table::queue_to(const identity& host) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   auto& known = queues_[host];
   auto queue = known.lock();
   if (!queue) queue = std::make_shared<hold_back_queue>(resources);
@@ -148,14 +148,14 @@ bool session_table::is_own(const identity& node) {
 }
 
 void session_table::set_spawn_server(caf::strong_actor_ptr spawn_server) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   spawn_server_ = std::move(spawn_server);
 }
 
 time_ms session_table::sweep(time_ms now) {
   time_ms lag_ms = 0;
   for (const auto& s : all()) lag_ms = std::max(lag_ms, now - std::min(now, s->oldest_unconfirmed_ms().value_or(now)));
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   std::erase_if(queues_, [](const auto& queue) { return queue.second.expired(); });
   if (lag_ms >= lag_ms_ || now >= lag_until_ms_) {
     lag_ms_ = lag_ms;
@@ -377,7 +377,7 @@ expected<unit> session_table::take_hello(session& s, const session_frame& frame)
   if (s.is_own) router_->known().show_hidden_to(s.peer);
   if (caf::node_id process; !caf::parse(hello.process, process) && process != context_.system.node())
     s.take_hello(std::move(process));
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto spawn_server = s.is_own ? spawn_server_ : nullptr;
   guard.unlock();
   const auto given = spawn_server ? context_.handles.give_reference(spawn_server).ref : reference{};
@@ -461,7 +461,7 @@ void session_table::lose_forwarder(const session_ptr& s, const session_ptr& via,
 void session_table::end(const session_ptr& s, const error& why, bool tells_peer, compat::host_type* host) {
   if (s->has_ended()) return;
   {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     sessions_.erase(s->peer);
   }
   const bool is_failure =
@@ -496,7 +496,7 @@ bool session_table::is_busy() {
 }
 
 void session_table::close(compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   is_closed_ = true;
   const auto spawn_server = std::exchange(spawn_server_, nullptr);
   guard.unlock();

@@ -101,12 +101,12 @@ private:
   std::map<identity, peer_state> peers_;
   std::vector<identity> leaving_; ///< removed engines whose last messages may wait in a queue
 
-  std::mutex mutex_; ///< guards the members below
-  std::map<identity, session_ptr> sessions_;
-  std::map<identity, std::weak_ptr<hold_back_queue>> queues_;
-  caf::strong_actor_ptr spawn_server_;
-  time_ms lag_ms_ = 0, lag_until_ms_ = 0;
-  bool is_closed_ = false;
+  checked_mutex mutex_; ///< its holder may lock a session, but never the handle_table
+  std::map<identity, session_ptr> sessions_ HANSE_GUARDED_BY(mutex_);
+  std::map<identity, std::weak_ptr<hold_back_queue>> queues_ HANSE_GUARDED_BY(mutex_);
+  caf::strong_actor_ptr spawn_server_ HANSE_GUARDED_BY(mutex_);
+  time_ms lag_ms_ HANSE_GUARDED_BY(mutex_) = 0, lag_until_ms_ HANSE_GUARDED_BY(mutex_) = 0;
+  std::atomic<bool> is_closed_ = false; ///< set under the lock, so that no session begins afterwards
 };
 
 /// Gives an actor system a `node()` of its own, which its sessions tell their peers.
