@@ -217,6 +217,8 @@ void durable_engine::perform(std::vector<turn_effect> effects) {
         log_fields fields{{"engine", name_}, {"reason", to_string(report.why)}};
         if (report.event == "event_refused") {
           services->counters.drop(report.why.code);
+          if (report.why.code == errc::permission_denied)
+            services->note_refusal({services->self, report.peer, id_, report.why.detail});
           fields.emplace_back("peer", to_short_string(report.peer));
         } else if (report.peer) {
           fields.emplace_back("receiver", to_string(report.peer));

@@ -214,6 +214,7 @@ class Rules(Ownership):
         await self.b.publish("news", "note", "end")
         await wait_for(lambda: "end" in heard)
         self.assertEqual(heard, ["own node", "end"])
+        self.assertRegex(await self.shell("node", "doctor"), r"usual at this node has refused .* event \d+ in the topic")
 
 
 class Names(Ownership):
