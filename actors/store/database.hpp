@@ -12,7 +12,7 @@ namespace hanse {
 class database final : public record_store {
 public:
   /// The version of the stored form. Releases refuse a file with a higher one than theirs.
-  static constexpr int version = 8;
+  static constexpr int version = 9;
   static constexpr int first_version_with_checksums = 4; ///< later ones have its tables, and differ in their records
 
   /// Opens or creates. Errors: those of sqlite_file::open.
