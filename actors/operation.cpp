@@ -8,6 +8,8 @@
 #include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/protocols/routing/peer_book.hpp"
 
+#include <ranges>
+
 namespace hanse::operate {
 namespace {
 
@@ -101,6 +103,11 @@ expected<std::shared_ptr<const engine_access>> access_of(const node& n, access_r
 
 bool has_default_rule(const node& n) {
   return n.core()->has_default_rule;
+}
+
+std::vector<identity> grantees_of(const node& n, const identity& engine) {
+  const auto grants = n.core()->peers->grants_of(engine);
+  return {std::from_range, std::views::keys(grants)};
 }
 
 std::uint64_t count_unsent(const node& n, const identity& engine) {

@@ -52,6 +52,7 @@ expected<std::shared_ptr<const engine_access>> access_of(const node& n, access_r
                                                          const std::vector<identity>& serves);
 
 bool has_default_rule(const node& n);
+std::vector<identity> grantees_of(const node& n, const identity& engine);
 
 std::uint64_t count_unsent(const node& n, const identity& engine); ///< in the outbox of a durable engine that runs
 

@@ -80,6 +80,7 @@ void program_port::warn_of_refusal(const identity& sender, const error& why) con
 }
 
 expected<unit> program_port::grant(const identity& party, std::vector<std::string> handlers) const {
+  const internal::turn_scope scope{turns.get()};
   return internal::grant(*core_, key.identity(), party, std::move(handlers), turns != nullptr);
 }
 

@@ -86,9 +86,13 @@ engine_access::entry engine_access::entry_for(const caller_set& set, const ident
   const auto has_member = [&](const identity& domain) {
     return domain && level_of_(domain, node) <= std::min<std::uint8_t>(set.level_max, 254);
   };
+  // The default rule of an engine that has moved lists the added peers of its earlier node.
+  const auto has_ended = [&] {
+    return (is_expelled_ && is_expelled_(node)) || (set.is_default && peers_ && peers_->is_forgotten(node));
+  };
   if (set.is_anybody) return entry::anybody;
   if (node == host_) return entry::own_node;
-  if ((is_listed(source) || is_listed(node)) && !(is_expelled_ && is_expelled_(node))) return entry::listed;
+  if ((is_listed(source) || is_listed(node)) && !has_ended()) return entry::listed;
   if (set.has_added_peers && node && peers_ && peers_->is_added(node)) return entry::added_peer;
   if (set.members && !std::ranges::contains(*set.members, node)) return entry::none;
   return has_member(set.domain) || std::ranges::any_of(set.more_domains, has_member) ? entry::member : entry::none;

@@ -114,4 +114,12 @@ identity peer_book::host_of(const identity& engine) const {
   return found == hosts_.end() ? identity{} : found->second;
 }
 
+bool peer_book::is_in_default_rule(const identity& node) const {
+  const lock_scope guard{*this};
+  return std::ranges::any_of(followed_, [&node](const auto& weak) {
+    const auto access = weak.lock();
+    return access && !access->has_callers() && std::ranges::contains(access->rules().callers->identities, node);
+  });
+}
+
 } // namespace hanse

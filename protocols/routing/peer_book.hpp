@@ -28,7 +28,7 @@ public:
   std::vector<identity> added() const; ///< without those that only count as added
   void set_added(const identity& node, bool is_added);
 
-  /// No grant counts for a forgotten node or its engines. Otherwise, an engine could undo the operator's decision.
+  /// No grant or default rule counts for a forgotten node. Otherwise, an engine could undo the operator's decision.
   bool is_forgotten(const identity& node) const;
   void set_forgotten(const identity& node, bool is_forgotten);
 
@@ -45,6 +45,7 @@ public:
   void follow(std::weak_ptr<const engine_access> rules);
   void update_hosts(const std::function<identity(const identity&)>& host_of);
   identity host_of(const identity& engine) const;
+  bool is_in_default_rule(const identity& node) const; ///< by its identity, as after the move of an engine
 
 private:
   class lock_scope;

@@ -95,7 +95,7 @@ expected<unit> known_nodes::remove(const identity& node, bool is_listed) {
   const auto ended = book_->end_grants(
       [&](const identity&, const identity& party) { return party == node || directory_.host_of(party) == node; });
   for (const auto& [engine, party] : ended) write(known_row_key(known_row::granted, party, engine), {});
-  if ((is_listed ? listed_ : added_).erase(node) == 0 && ended.empty())
+  if ((is_listed ? listed_ : added_).erase(node) == 0 && ended.empty() && !book_->is_in_default_rule(node))
     return error{errc::not_found, to_short_string(node) + " is not among the peers that this node has added"};
   if (!is_listed) write(known_row_key(known_row::added, node), {});
   if (is_added(node)) return ok();

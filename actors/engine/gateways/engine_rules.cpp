@@ -1,6 +1,7 @@
 // See engine_rules.hpp.
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
 
+#include "hanse/actors/base/internal/turn_scope.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/protocols/routing/peer_book.hpp"
@@ -58,8 +59,16 @@ expected<unit> grant(const node_core& core, const identity& engine, const identi
   if (!party || handlers.size() > 255 || std::ranges::any_of(handlers, is_no_name))
     return error{errc::bad_value, "a grant needs the identity of an engine or a node, and up to 255 names of handlers"};
   if (!core.peers) return ok(); // anybody may call
-  HANSE_CHECK(core.peers->grant(engine, party, std::move(handlers)));
-  compat::anon_send(core.router, put_atom_v, engine, party, is_lasting);
+  const auto apply = [=, peers = core.peers, router = core.router]() -> expected<unit> {
+    HANSE_CHECK(peers->grant(engine, party, handlers));
+    compat::anon_send(router, put_atom_v, engine, party, is_lasting);
+    return ok();
+  };
+  if (current_turn() == nullptr) return apply();
+  run_when_committed([apply, services = core.services] {
+    if (const auto done = apply(); !done)
+      services->log(log_level::error, "operation_failed", {{"reason", to_string(done.error())}});
+  });
   return ok();
 }
 

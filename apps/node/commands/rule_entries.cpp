@@ -1,5 +1,7 @@
 #include "hanse/node/commands/rule_entries.hpp"
 
+#include "hanse/actors/operation.hpp"
+
 namespace hanse::app {
 
 expected<std::set<std::pair<identity, std::string>>> rules_that_list(const node_parts& n, const node_config& config,
@@ -7,16 +9,19 @@ expected<std::set<std::pair<identity, std::string>>> rules_that_list(const node_
   std::set<std::pair<identity, std::string>> found;
   if (nodes.empty()) return found;
   HANSE_TRY(const auto known, n.node->engines());
-  const auto look_into = [&](const std::vector<identity>& listed, const std::string& rule) {
+  const auto look_into = [&](const std::vector<identity>& listed, const std::string& rule, bool is_default) {
     for (const auto& id : listed) {
       const auto engine = std::ranges::find(known, id, &engine_info::id);
-      if (const auto& node = engine == known.end() ? id : engine->node; nodes.contains(node)) found.emplace(node, rule);
+      const auto& node = engine == known.end() ? id : engine->node;
+      if (nodes.contains(node) && !(is_default && operate::has_forgotten(*n.node, node))) found.emplace(node, rule);
     }
   };
   HANSE_TRY(const auto engines, n.node->local_engines());
   for (const auto& e : engines)
-    if (e.access) look_into(e.access->individuals(), "the rule of " + (e.name.empty() ? to_string(e.id) : e.name));
-  if (config.default_callers) look_into(config.default_callers->identities, "the setting default_callers");
+    if (e.access)
+      look_into(e.access->individuals(), "the rule of " + (e.name.empty() ? to_string(e.id) : e.name),
+                !e.access->has_callers());
+  if (config.default_callers) look_into(config.default_callers->identities, "the setting default_callers", true);
   return found;
 }
 

@@ -363,6 +363,20 @@ expected<unit> examine_refusals(const node_parts& n, const std::vector<peer_info
   const auto refusals = n.node->services().refusals();
   if (refusals.empty()) return ok();
   HANSE_TRY(auto names, names_by_identity(n));
+  // Adding a peer opens other engines, so that is advised only where it helps. Only the engine's node knows the rule.
+  const auto remedy = [&n](const auto& r, bool is_here, const std::string& target) {
+    const auto add = std::format("run `hanse add {}` {}.", to_string(r.of), is_here ? "here" : "at that node");
+    if (!r.destination) return "If that should work, " + add;
+    if (!is_here)
+      return "If that should work, run `hanse engine list` at that node. If the rule has added peers, " + add +
+             " Otherwise, change the rule.";
+    const auto engine = operate::hosted_engine(*n.node, r.destination);
+    if (engine && engine->access && engine->access->rules().callers->has_added_peers)
+      return "If that should work, " + add;
+    return std::format(
+        "If that should work, change the `callers` of {0}. `hanse engine admits {0} {1}` shows its rule.", target,
+        to_string(r.of));
+  };
   for (const auto& r : refusals) {
     const auto age_us = n.node->services().now_us() - r.last_us;
     if (age_us > remembered_us) continue;
@@ -374,12 +388,9 @@ expected<unit> examine_refusals(const node_parts& n, const std::vector<peer_info
                             duration_text(age_us));
     if (r.destination) says = target + " at " + says;
     if (!r.why.empty()) says += ": " + printable(r.why);
-    const auto advice = std::format(
-        "If that should work, run `hanse add {}` {}{}.", to_string(r.of), is_here ? "here" : "at that node",
-        r.destination ? ". If `hanse engine list` shows no added peers in the rule, change the rule instead" : "");
     const auto subject =
         to_short_string(is_here ? r.of : r.by) + (is_here ? " at " : " for ") + (r.destination ? target : "relay");
-    const auto found = finding("refused", false, std::move(says), advice, subject);
+    const auto found = finding("refused", false, std::move(says), remedy(r, is_here, target), subject);
     findings.push_back(age_us > recent_us ? as_note(found) : as_hint(found));
   }
   return ok();
@@ -401,10 +412,23 @@ expected<unit> examine_expelled(const node_parts& n, const node_config& config, 
     if (p.is_added && expelled.contains(p.id))
       report(p.id, "the list of added peers",
              "Run `hanse forget " + to_string(p.id) + "`, or delete it from \"peers\".");
+  HANSE_TRY(const auto known, n.node->engines());
+  HANSE_TRY(const auto hosted, n.node->local_engines());
+  for (const auto& e : hosted)
+    for (const auto& party : operate::grantees_of(*n.node, e.id)) {
+      const auto engine = std::ranges::find(known, party, &engine_info::id);
+      const auto& node = engine == known.end() ? party : engine->node;
+      if (expelled.contains(node) && !operate::has_forgotten(*n.node, node))
+        report(node, "a grant of " + (e.name.empty() ? to_string(e.id) : e.name),
+               "Run `hanse forget " + to_string(node) + "`.");
+    }
   std::erase_if(expelled, [&n](const identity& node) { return n.node->services().expelled->covers(node, {}); });
   HANSE_TRY(const auto rules, rules_that_list(n, config, expelled));
   for (const auto& [node, rule] : rules)
-    report(node, rule, R"(Remove it from "identities". An entry in "members" would end with the membership.)");
+    report(node, rule,
+           R"(Remove it from "identities". An entry in "members" would end with the membership. )"
+           "If the rule is a default, run `hanse forget " +
+               to_string(node) + "`.");
   return ok();
 }
 

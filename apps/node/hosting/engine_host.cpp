@@ -71,8 +71,9 @@ error engine_host::failed_start_of(const identity& engine) const {
 access_rules engine_host::keep_rules(const identity& engine, const engine_config& config) const {
   const auto& given = config.access;
   auto rules = with_earlier_rules(given, records_.earlier_rules(engine, config));
+  if (!given.callers && rules.callers && rules.callers->is_anybody) rules.callers.reset(); // only protection is kept
   const auto is_kept = [&given](const auto& rule) { return !given.handler_callers.contains(rule.first); };
-  if ((!given.callers && rules.callers && !rules.callers->is_anybody && !rules.callers->is_default) ||
+  if ((!given.callers && rules.callers && !rules.callers->is_default) ||
       std::ranges::any_of(rules.handler_callers, is_kept))
     node_->services().log(
         log_level::warning, "rules_kept",

@@ -245,7 +245,7 @@ class Context:
         self._turn().add({"do": "unsubscribe", "topic": str(getattr(topic, "identity", topic))})
 
     def grant(self, party: str, handlers: Sequence[str]) -> None:
-        """Like `Engine.grant`. The grant takes effect at once, and outlasts a restart."""
+        """Like `Engine.grant`. The grant is part of the turn, and outlasts a restart."""
         self._turn().add({"do": "grant", "party": text_of(party, "an identity"), "handlers": self._handler_names(handlers)})
 
     def _handler_names(self, handlers: Sequence[str]) -> list[str]:

@@ -48,6 +48,7 @@ class Engine:
         self._session: Session | None = None
         self._ruled_session: Session | None = None  # whose kept rules are checked
         self._announcement: Line = {}
+        self._grants: dict[str, list[str]] = {}  # a node that restarts forgets those of a plain engine
         self._settled = asyncio.Event()  # set unless the engine is connecting
         self._failure: Error | None = None
         self._is_stopped = False  # by stop(), or because it was replaced
@@ -101,7 +102,7 @@ class Engine:
     def grant(self, party: str, handlers: Sequence[str]) -> None:
         """Lets an engine, or a node with all its engines, call these handlers although the default rule refuses it. Use it for
         a callback. It replaces the earlier grant to that identity, so an empty list ends the grant. A grant never goes beyond a
-        stated rule, and it ends when the engine or its node stops."""
+        stated rule, and it ends with the engine."""
         self._link.check_loop()
         if self._is_durable:
             raise Error("permission_denied", "a durable engine grants in its handlers, with context.grant()")
@@ -109,7 +110,12 @@ class Engine:
         self._handlers.check_names(names, "the grant")
         if self._failure or not self._session or self._session.channel.ended.done():
             raise Error("link_closed", "the engine does not run at its node, so the grant would be lost; await the engine first")
-        self._session.add("grants", {"party": str(Identity(party)), "handlers": names})
+        party = str(Identity(party))
+        self._session.add("grants", {"party": party, "handlers": names})
+        if names:
+            self._grants[party] = names
+        else:
+            self._grants.pop(party, None)
 
     def event(self, name: str, /, **fields: object) -> None:
         """Reports an event in the node's log and metrics, and to the checks of a scenario. Raises "link_closed" while the
@@ -166,6 +172,8 @@ class Engine:
                 session = await self._open(request, is_successor)
                 self._announcement = session.announced.result()
                 request.pop("take_over", None)  # after a restart of the node, the engine may belong to a later program
+                for party, names in self._grants.items():
+                    session.add("grants", {"party": party, "handlers": names})
                 self._settled.set()
                 await asyncio.wait([session.channel.ended])
                 self._settled.clear()

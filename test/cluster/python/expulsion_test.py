@@ -126,6 +126,26 @@ class Expulsions(Partners):
         await self.shell("domain", "promote", "lab", self.ids["c"], "--level", "10")
         self.assertEqual(await self.outcome(listing), [7])
 
+    async def test_doctor_names_a_grant_to_a_node_that_another_member_has_expelled(self) -> None:
+        class Inbox:
+            def update(self, caller: str) -> None:
+                pass
+
+        (await self.nodes["b"].engine("inbox/1.0", name="inbox")(Inbox)).grant(self.ids["c"], ["update"])
+        await self.shell("domain", "expel", "lab", "c")
+        await self.settles(self.count_members, 2, "b")
+        [entry] = await self.findings("expelled", "b")
+        self.assertRegex(entry, f"a grant of inbox.*hanse forget {self.ids['c']}")
+        await self.shell("forget", self.ids["c"], at="b")
+        self.assertEqual(await self.findings("expelled", "b"), [])
+
+    async def test_doctor_advises_adding_a_peer_only_where_that_admits_it(self) -> None:
+        closed = await self.spawn("closed", {"identities": [self.ids["b"]]})
+        await self.settles(self.outcome, "permission_denied", closed)
+        [refusal] = await self.findings("refused")
+        self.assertIn("change the `callers` of closed", refusal)
+        self.assertNotIn("hanse add", refusal)
+
 
 class Names(Partners):
     async def orders(self, at: str) -> hanse.Engine:

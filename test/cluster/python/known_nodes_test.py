@@ -25,6 +25,10 @@ class Ledger:
     def expect_entries(self, caller, party):
         self.context.grant(party, ["book"])
 
+    def fail_after_a_grant(self, caller, party):
+        self.expect_entries(caller, party)
+        raise ValueError("as the test has asked")
+
 
 class KnownNodes(NodeTest):
     async def ticket(self, node):
@@ -146,6 +150,7 @@ class KnownNodes(NodeTest):
         party = (await b.status())["identity"]
         await a.remote(caller).pay(service, caller)
         await self.settles(lambda: self.outcome(b, service), [caller])
+        await self.error_of(a.remote(caller).fail_after_a_grant(party))
         self.assertFalse(await self.may_book(b, caller))
         await a.remote(caller).expect_entries(party)
         self.assertEqual([await self.may_book(b, engine) for engine in (caller, other)], [True, False])
@@ -175,6 +180,39 @@ class KnownNodes(NodeTest):
         await payroll.remote(service, "ledger/1.0").book(payroll.identity)
         self.assertTrue(await self.may_book(b, payroll.identity))
         self.assertEqual(await self.outcome(b, payroll.identity), "permission_denied")
+
+    async def test_the_grant_of_a_plain_engine_outlasts_a_restart_of_its_node(self):
+        class Inbox:
+            def book(self, caller, entry):
+                pass
+
+        a, b = await self.start("a", **self.fixed("a")), await self.start("b")
+        await b.add(await self.ticket(a))
+        inbox = await (await self.connect()).engine("ledger/1.0", name="inbox")(Inbox)
+        inbox.grant((await b.status())["identity"], ["book"])
+        await self.settles(lambda: self.may_book(b, inbox.identity), True)
+        await a.stop()
+        await a
+        await inbox
+        await self.settles(lambda: self.may_book(b, inbox.identity), True)
+
+    async def test_an_engine_that_no_longer_admits_anybody_gets_the_default_rule(self):
+        a, b = await self.start("a"), await self.start("b")
+        await b.add(await self.ticket(a))
+        self.assertEqual(await self.outcome(b, await self.ledger(a, callers={"anybody": True})), [])
+        self.assertEqual(await self.outcome(b, await self.ledger(a)), "permission_denied")
+
+    async def test_forgetting_a_peer_shuts_it_out_of_an_engine_that_has_moved(self):
+        a, b, customer = [await self.start(name) for name in ("a", "b", "customer")]
+        await self.meet(a, customer)
+        await customer.add(await self.ticket(b))
+        engine = await a.durable_engine("ledger/1.0", name="ledger")(Ledger)
+        await engine.stop()
+        await self.shell("engine", "move", "ledger", "--to", self.folder / "b/data/control.sock")
+        await self.ledger(b)
+        await self.settles(lambda: self.outcome(customer, engine.identity), [])
+        await b.forget((await customer.status())["identity"])
+        await self.settles(lambda: self.outcome(customer, engine.identity), "permission_denied")
 
     async def test_an_engine_that_moves_admits_whom_it_admitted_before(self):
         a, b, customer, partner, neighbour = [await self.start(name) for name in ("a", "b", "customer", "partner", "neighbour")]
