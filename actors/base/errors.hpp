@@ -53,7 +53,8 @@ inline caf::error closed_reason() {
   return to_caf(error{errc::engine_down, "the durable engine has left its node"});
 }
 inline bool is_closed_reason(const caf::error& why) {
-  return why == errc::engine_down && to_hanse(why).detail == to_hanse(closed_reason()).detail;
+  const auto ended = to_hanse(why);
+  return ended.code == errc::engine_down && ended.detail == to_hanse(closed_reason()).detail;
 }
 } // namespace internal
 
