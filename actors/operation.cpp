@@ -131,6 +131,12 @@ expected<std::uint64_t> count_workflows(const node& n, const identity& engine) {
 
 // --- other nodes ---
 
+identity host_of(node& n, const identity& party) {
+  const auto why = n.why(party);
+  const bool is_engine = why && why->kind == destination_kind::engine && !why->candidates.empty();
+  return is_engine && why->candidates.front().node ? why->candidates.front().node : party;
+}
+
 bool has_forgotten(const node& n, const identity& peer) {
   return n.core()->peers->is_forgotten(peer);
 }

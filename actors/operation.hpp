@@ -63,6 +63,7 @@ expected<std::uint64_t> count_workflows(const node& n, const identity& engine);
 
 // --- other nodes ---
 
+identity host_of(node& n, const identity& party); ///< the node of an engine, also of a hidden one; otherwise, `party`
 bool has_forgotten(const node& n, const identity& peer);
 expected<route> route_to(const node& n, const identity& destination);
 expected<std::vector<internal::missing_cause>> missing_causes(const node& n);

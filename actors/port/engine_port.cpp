@@ -34,8 +34,7 @@ void engine_port::receive(std::vector<inbound>& messages, compat::host_type* hos
     const auto& m = in.message;
     // Reading a header takes time, so a usual call is told by its arguments and its protocol.
     const bool may_be_large =
-        in.count == 1 && ((m.kind == message_kind::ask && m.protocol.name.starts_with("hanse.")) ||
-                          split_call(m.body.view()).arguments.empty());
+        in.count == 1 && (m.protocol.name.starts_with("hanse.") || split_call(m.body.view()).arguments.empty());
     const auto call = may_be_large ? read_call(m.body.view()) : errc::not_found;
     if (call && call->header.kind == call_kind::piece) {
       take_piece(in, *call, host);

@@ -42,7 +42,7 @@ public:
     entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor_);
     HANSE_CHECK(port->advertise(std::move(entry), {std::bind_front(&program_calls::add, calls_),
                                                    std::bind_front(&program_calls::end, calls_)}));
-    program_->progress(message_of(line));
+    has_started = program_->progress(message_of(line));
     is_announced_ = true;
     compat::anon_send(actor_, tick_atom_v);
     return ok();
@@ -50,21 +50,23 @@ public:
 
   error run() override {
     auto unfinished = SIZE_MAX;
-    for (auto give_up = steady_time::max(); unfinished != 0 && steady_now() < give_up;) {
+    auto give_up = steady_time::max();
+    while ((unfinished != 0 && steady_now() < give_up) || !successor.leave()) {
       const auto line = program_->input(steady_now() + client_poll_interval);
       if (!line && line.error() != errc::timed_out) return line.error();
       if (calls_->has_ended()) return engine_stopped();
       const auto taken = line ? take(*line) : ok();
       send();
       if (!taken) return taken.error();
-      if (!successor.is_asked()) continue;
-      if (const auto left = calls_->hold(); std::exchange(unfinished, left) != left)
+      if (!successor.is_asked()) {
+        if (std::exchange(unfinished, SIZE_MAX) != SIZE_MAX) calls_->resume();
+        give_up = steady_time::max();
+      } else if (const auto left = calls_->hold(); std::exchange(unfinished, left) != left) {
         give_up = steady_now() + handover_timeout;
+      }
     }
     return {};
   }
-
-  bool has_started() const noexcept override { return true; }
 
   void detach() override {
     calls_->detach();

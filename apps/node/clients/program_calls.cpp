@@ -178,6 +178,12 @@ void program_calls::abandon_up_to(std::uint64_t last) {
   program_.unbegun.clear();
 }
 
+void program_calls::resume() {
+  const std::lock_guard guard{mutex_};
+  program_.is_held = false;
+  program_.wake();
+}
+
 void program_calls::detach() {
   const std::lock_guard guard{mutex_};
   program_.is_held = true;

@@ -33,6 +33,7 @@ public:
 
   /// Gives the program no more calls. Returns the number of those that it has not finished.
   std::size_t hold();
+  void resume();
 
   /// The program has gone. The calls that it had end, and the others wait for the next program.
   void detach();

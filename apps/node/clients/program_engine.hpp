@@ -13,20 +13,26 @@ inline constexpr std::chrono::seconds handover_timeout{5};
 /// Passes an engine from the thread of one program to that of its successor. Thread-safe.
 class handover {
 public:
-  /// For the successor. Returns false if the engine is ending, or already has a successor.
-  bool ask() noexcept { return change(stage::runs, stage::asked); }
-  void await() {
-    while (!change(stage::given, stage::runs)) sleep_for(std::chrono::milliseconds{2});
-  }
+  // For the successor.
+  bool ask() noexcept { return change(stage::runs, stage::asked); }      ///< false: it is ending, or has a successor
+  bool withdraw() noexcept { return change(stage::asked, stage::runs); } ///< false: the present program is leaving
+  bool take() noexcept { return change(stage::given, stage::runs); }
 
   // For the present program.
   bool is_asked() const noexcept { return stage_ == stage::asked; }
   bool has_ended() const noexcept { return stage_ == stage::ended; }
-  bool end() noexcept { return change(stage::runs, stage::ended); } ///< false: call `give` instead
+  bool leave() noexcept { return change(stage::asked, stage::leaving) || stage_ == stage::leaving; }
   void give() noexcept { stage_ = stage::given; }
 
+  /// Returns false if the engine has a successor. Call `give` then.
+  bool end() noexcept {
+    while (!leave())
+      if (change(stage::runs, stage::ended)) return true;
+    return false;
+  }
+
 private:
-  enum class stage : std::uint8_t { runs, asked, given, ended };
+  enum class stage : std::uint8_t { runs, asked, leaving, given, ended };
   bool change(stage from, stage to) noexcept { return stage_.compare_exchange_strong(from, to); }
 
   std::atomic<stage> stage_ = stage::runs;
@@ -46,13 +52,13 @@ public:
   /// asked, it returns when the program has finished the calls that it has.
   virtual error run() = 0;
 
-  virtual bool has_started() const noexcept = 0; ///< whether this program has ever been ready for calls
-  virtual void detach() = 0;                     ///< lets the engine's calls wait for the next `attach`
+  virtual void detach() = 0; ///< lets the engine's calls wait for the next `attach`
   virtual void end(bool is_node_ending) = 0;
 
   const std::shared_ptr<program_port> port;
   const bool as_msgpack; ///< the form of the bodies that its programs get
   handover successor;
+  std::atomic<bool> has_started = false; ///< the present program has been ready for calls
 };
 
 inline error engine_stopped() {

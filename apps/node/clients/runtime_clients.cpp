@@ -67,6 +67,33 @@ bool returns_from_move(guarded_engines& engines, const node_life& life, const co
   return false;
 }
 
+/// Waits until `is_done`. Returns false if the program disconnects first.
+bool stays_until(control_request& program, const std::function<bool()>& is_done) {
+  while (!is_done())
+    if (const auto line = program.input(steady_now() + std::chrono::milliseconds{2});
+        !line && line.error() != errc::timed_out)
+      return false;
+  return true;
+}
+
+/// Returns false if the program disconnects while its predecessor can still go on.
+bool take_over(program_engine& engine, control_request& program) {
+  if (stays_until(program, [&engine] { return engine.successor.take(); })) return true;
+  if (engine.successor.withdraw()) return false;
+  while (!engine.successor.take()) sleep_for(std::chrono::milliseconds{2});
+  return true;
+}
+
+/// Returns the error that ends the program. If its successor does not start, that error lets it run the engine again.
+error hand_over(program_engine& engine, control_request& program) {
+  engine.detach();
+  engine.has_started = false;
+  engine.successor.give();
+  stays_until(program, [&engine] { return engine.has_started || engine.successor.has_ended(); });
+  if (engine.has_started) return {errc::cancelled, "another program has taken the engine over"};
+  return {errc::link_closed, "a program that was to take the engine over has failed; run the engine again"};
+}
+
 } // namespace
 
 // The record lets the operator find the engine by its name while its program does not run.
@@ -168,13 +195,13 @@ expected<empty_reply> program_engines::host(const host_engine_request& request, 
   // A durable engine checks its rules in its first turn. If that fails, the rules from before stay.
   engine_config named;
   named.name = e.name;
-  const auto on_failed_start = [this, id = e.id,
-                                before = records->records().earlier_rules(e.id, named)](const error& why) {
+  const auto restore_record = [this, id = e.id, rules = records->records().earlier_rules(e.id, named),
+                               before = engine ? records->records().find(e.id) : std::nullopt, takes_over = !!engine] {
     const auto h = engines_.lock();
-    h->note_start(id, why);
     auto record = h->records().find(id);
-    if (!record || record->access == before) return;
-    record->access = before;
+    if (!record || (record->access == rules && !takes_over)) return;
+    record->access = rules;
+    if (takes_over) record->secret_hash = before ? before->secret_hash : "";
     if (const auto saved = h->records().save(*record); !saved)
       parts_.node->services().log(log_level::error, "operation_failed", {{"reason", to_string(saved.error())}});
   };
@@ -190,7 +217,10 @@ expected<empty_reply> program_engines::host(const host_engine_request& request, 
       return error{errc::already_exists, "the engine " + e.name + " is ending or being taken over; try again"};
     records.reset(); // the last calls of the old program may need both locks
     one_at_a_time.unlock();
-    engine->successor.await();
+    if (!take_over(*engine, r)) {
+      restore_record();
+      return error{errc::cancelled, "the program has left before it could take the engine over"};
+    }
     one_at_a_time.lock();
     records = engines_.lock();
   } else {
@@ -202,15 +232,12 @@ expected<empty_reply> program_engines::host(const host_engine_request& request, 
   records.reset();
   one_at_a_time.unlock();
   const auto why = attached ? engine->run() : attached.error();
-  if (!engine->successor.end()) {
-    engine->detach();
-    engine->successor.give();
-    return error{errc::cancelled, "another program has taken the engine over"};
-  }
+  if (!engine->has_started) restore_record();
+  if (!engine->successor.end()) return hand_over(*engine, r);
   if (is_durable) one_at_a_time.lock(); // the program may return at once
   engine->end(life_.is_ending());
-  if (!engine->has_started()) on_failed_start(why);
   if (!is_durable) return why;
+  if (!engine->has_started) engines_.lock()->note_start(id, why);
   one_at_a_time.unlock();
   if (why.code != errc::cancelled || !returns_from_move(engines_, life_, r, id, version)) return why;
   return error{errc::link_closed, "the engine's move was refused; run it here again"};

@@ -68,20 +68,19 @@ public:
   error run() override {
     std::unique_lock lock{mutex_};
     if (const auto begun = begin_start_turn(); !begun) return begun.error();
-    for (auto heard = steady_now(); !is_held_ || (turn_ != turn::none && steady_now() < heard + handover_timeout);) {
+    auto heard = steady_now();
+    while (!is_held_ || (turn_ != turn::none && steady_now() < heard + handover_timeout) || !successor.leave()) {
       lock.unlock();
       auto line = program_->input(steady_now() + client_poll_interval);
       lock.lock();
       if (!line && line.error() != errc::timed_out) return line.error();
       if (has_ended_) return engine_stopped();
       if (line || !is_held_) heard = steady_now();
-      is_held_ = successor.is_asked();
+      if (std::exchange(is_held_, successor.is_asked()) && !is_held_) begin_turn();
       if (const auto taken = line ? take(*line) : ok(); !taken) return taken.error();
     }
     return {};
   }
-
-  bool has_started() const noexcept override { return is_started_; }
 
   /// The subscriptions go on, so that the engine misses no event.
   void detach() override {
@@ -576,11 +575,11 @@ private:
       // Only an exception that the program has not foreseen may be gone at the next try.
       engine_->machine()->abort(done.error(), done.error() == errc::engine_error);
       if (ended == turn::start) return done;
-      if (!is_of_object) return is_held_ ? ok() : begin_start_turn();
+      if (!is_of_object) return begin_start_turn();
     }
     if (!std::exchange(is_started_, true)) {
       engine_->machine()->start();
-      program_->progress(message_of(announcement_of(host_, id_)));
+      has_started = program_->progress(message_of(announcement_of(host_, id_)));
     }
     begin_turn();
     return ok();

@@ -8,11 +8,9 @@ expected<std::set<std::pair<identity, std::string>>> rules_that_list(const node_
                                                                      const std::set<identity>& nodes) {
   std::set<std::pair<identity, std::string>> found;
   if (nodes.empty()) return found;
-  HANSE_TRY(const auto known, n.node->engines());
   const auto look_into = [&](const std::vector<identity>& listed, const std::string& rule, bool is_default) {
     for (const auto& id : listed) {
-      const auto engine = std::ranges::find(known, id, &engine_info::id);
-      const auto& node = engine == known.end() ? id : engine->node;
+      const auto node = operate::host_of(*n.node, id);
       if (nodes.contains(node) && !(is_default && operate::has_forgotten(*n.node, node))) found.emplace(node, rule);
     }
   };

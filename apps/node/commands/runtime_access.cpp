@@ -18,9 +18,7 @@ std::string with_commas(const auto& handlers) {
 
 expected<internal::party> party_called(const node_parts& n, const std::string& text) {
   HANSE_TRY(const auto id, resolve_node(n, text));
-  HANSE_TRY(const auto engines, n.node->engines());
-  const auto engine = std::ranges::find(engines, id, &engine_info::id);
-  return internal::party{id, engine == engines.end() ? id : engine->node};
+  return internal::party{id, operate::host_of(*n.node, id)};
 }
 
 /// Precondition: the engine's gate has said yes.

@@ -412,12 +412,10 @@ expected<unit> examine_expelled(const node_parts& n, const node_config& config, 
     if (p.is_added && expelled.contains(p.id))
       report(p.id, "the list of added peers",
              "Run `hanse forget " + to_string(p.id) + "`, or delete it from \"peers\".");
-  HANSE_TRY(const auto known, n.node->engines());
   HANSE_TRY(const auto hosted, n.node->local_engines());
   for (const auto& e : hosted)
     for (const auto& party : operate::grantees_of(*n.node, e.id)) {
-      const auto engine = std::ranges::find(known, party, &engine_info::id);
-      const auto& node = engine == known.end() ? party : engine->node;
+      const auto node = operate::host_of(*n.node, party);
       if (expelled.contains(node) && !operate::has_forgotten(*n.node, node))
         report(node, "a grant of " + (e.name.empty() ? to_string(e.id) : e.name),
                "Run `hanse forget " + to_string(node) + "`.");

@@ -6,6 +6,7 @@
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/engine_file.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/commands/names.hpp"
@@ -179,11 +180,9 @@ expected<unit> detach_rule(node& host, exported_engine& x) {
   for (const auto& p : peers)
     if (p.kind == peer_kind::added && !p.is_added) added.push_back(p.id); // a node of an experiment
   added.push_back(host.id());
-  HANSE_TRY(const auto known, host.engines());
   const auto detach = [&](caller_set& set) {
     std::erase_if(set.identities, [&](const identity& id) {
-      const auto engine = std::ranges::find(known, id, &engine_info::id);
-      const auto& node = engine == known.end() ? id : engine->node;
+      const auto node = operate::host_of(host, id);
       return core.services->expelled->covers(node, {}) || (set.is_default && core.peers->is_forgotten(node));
     });
     if (std::exchange(set.has_added_peers, false)) set.identities.append_range(added);

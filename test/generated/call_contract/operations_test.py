@@ -5,11 +5,13 @@ Usage: test/cluster/python/run.sh HANSE ../../generated/call_contract/operations
 
 import asyncio
 import collections
+import contextlib
 import json
 import logging
 import os
 import pathlib
 import sys
+import threading
 import time
 import unittest
 import urllib.error
@@ -224,6 +226,40 @@ class Operations(NodeTest):
         await has_begun.wait()
         await self.ledger(await self.connect(), False, 1, [], secret=SECRET, take_over=True)
         self.assertEqual(((await self.error_of(stuck)).code, await ledger.post(2)), ("in_doubt", 1))
+
+    async def test_the_old_program_runs_again_if_the_constructor_of_its_successor_fails(self):
+        old = await self.ledger(await self.connect(), True, 0, [], secret=SECRET)
+        with self.assertRaises(hanse.Error):
+            await (await self.connect()).durable_engine("ledger/1.1", name="ledger", secret=SECRET, take_over=True)(lambda _: 1 / 0)
+
+        async def answers():
+            with contextlib.suppress(hanse.Error):
+                return await self.node.remote(old.identity, "ledger/1.0").post(1) == 0
+        await self.until(answers)
+
+    async def test_the_old_program_goes_on_if_its_successor_leaves_while_it_waits(self):
+        for kind, host in ("plain", "engine"), ("durable", "durable_engine"):
+            has_begun, may_end = threading.Event(), threading.Event()
+
+            class Slow:
+                def __init__(self, context=None):
+                    pass
+
+                def hold(self, caller, kind=kind, has_begun=has_begun, may_end=may_end):
+                    has_begun.set()
+                    return asyncio.to_thread(may_end.wait) if kind == "plain" else may_end.wait()
+            old = await getattr(await self.connect(), host)("slow/1.0", name=kind, secret=SECRET)(Slow)
+            slow = self.node.remote(old.identity, "slow/1.0", reliable=True, timeout=20)
+            held = asyncio.ensure_future(slow("hold"))
+            await asyncio.to_thread(has_begun.wait)
+            _, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
+            writer.write(json.dumps({"command": "host_engine", "name": kind, "protocols": ["slow/1.0"], "msgpack": True, "secret": SECRET,
+                                     "durable": kind == "durable", "take_over": True}).encode() + b"\n")
+            await asyncio.sleep(0.5)
+            writer.close()
+            await asyncio.sleep(0.5)
+            may_end.set()
+            self.assertEqual([await held, await slow("hold")], [True, True])
 
     async def test_a_call_to_a_domain_goes_to_a_member_whose_version_has_the_handler(self):
         newer, third = await self.start("b"), await self.start("c")
