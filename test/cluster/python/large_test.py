@@ -110,7 +110,7 @@ class LargeMessages(NodeTest):
     async def test_a_caller_that_takes_no_pieces_is_told_that_its_answer_is_lost(self):
         said = await self.shell("send", self.plain.identity, "--protocol", "mirror/1.0", "--expect-reply",
                                 "--body", json.dumps(["make", len(LARGE)]), fails=True)
-        self.assertIn("this caller takes 983040", said)
+        self.assertIn("this receiver takes 983040", said)
 
 
 if __name__ == "__main__":

@@ -117,6 +117,7 @@ class Rules(Ownership):
         return await self.until(reached)
 
     async def test_an_engine_keeps_its_rules_until_it_is_opened(self):
+        await self.a.add((await self.b.status())["ticket"])  # so the default rule would admit it
         for rule, opened in ((("--callers", json.dumps(NOBODY)), ("--callers", '{"anybody": true}')),
                              (("--handler-callers", json.dumps({"add": NOBODY})), ("--handler-callers", '{"add": {"anybody": true}}'))):
             await self.spawn(*rule)
