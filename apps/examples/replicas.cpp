@@ -54,6 +54,7 @@ public:
     log_.emplace(topic_.arrived(time), text);
   }
   HANSE_METHODS(append, read, entry)
+  HANSE_EVENTS(entry)
 
 private:
   entry_topic topic_;
@@ -75,6 +76,7 @@ public:
     map_[key] = std::max(map_[key], std::pair{topic_.arrived(time), value});
   }
   HANSE_METHODS(put, get, entry)
+  HANSE_EVENTS(entry)
 
 private:
   entry_topic topic_;
