@@ -66,7 +66,7 @@ void count_answers(std::vector<answer>& answers, socket_memory& memory) {
   for (auto& a : answers) {
     if (!memory.is_bounded() || a.body.size() <= uncounted_max) continue;
     auto counted = memory.count_body(to_bytes(a.body.view()));
-    a.body = counted ? *std::move(counted) : shared_bytes{};
+    a.body = counted ? *counted : shared_bytes{};
     if (counted || a.fault) continue;
     a.fault = fault_of({errc::in_doubt, "the request was handled, but its answer is lost: " + counted.error().detail});
     a.fault->outcome = request_outcome::in_doubt;
