@@ -26,7 +26,7 @@ bash "$work/ask" "$work" >"$work/bash_said"
 diff "$work/bash_said" - <<'SAID'
 node
 init run schema requests status reload stop doctor holders drain backup restore check recover give-up-mirror
-spawn rekey stop resume delete list admits keys get objects waiting object states set-states spread failed retry drop move export import restore describe fits generate
+spawn rekey stop resume delete list admits figures keys get objects waiting object states set-states spread failed retry drop move export import restore describe fits generate
 --no-passphrase
 --relay-at --relay
 

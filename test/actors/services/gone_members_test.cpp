@@ -90,6 +90,7 @@ TEST_CASE("the events of a member that has left stay in the history, but not tho
     expected_history.clear();
   }
   c.w.run_for(5000);
+  c.lab = c.at("owner"); // an expulsion ends the earlier invitation
   REQUIRE_FALSE(c.is_member("job"));
   c.enter("newcomer");
   REQUIRE(c.news_at("newcomer").subscribe(c.reader(c.late), {.history = 10}));

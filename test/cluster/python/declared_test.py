@@ -494,7 +494,8 @@ class Descriptions(NodeTest):
             await host("desk/1.0", name=name, handler_callers={"secret": {"identities": []}})(Desk)
             self.assertEqual((await self.shell("engine", "describe", name)).splitlines(), [
                 f"{name} speaks desk/1.0", "  (any...) -> (any)", '  ("add", int64, double?) -> (double)',
-                f'  ("book", {job}, Seat{{name: text}}...) -> ({page}, {{text: (bytes | text)}})'])
+                f'  ("book", {job}, Seat{{name: text}}...) -> ({page}, {{text: (bytes | text)}})',
+                "admits added peers (default); secret: its own node"])
             remote = self.node.remote(name, timeout=60)
             self.assertIn({"name": "add", "key": "add", "arguments": [{"atom": "add"}, "int64", "double"], "defaults": 1,
                            "parameters": ["a", "b"], "results": ["double"], "text": '("add", int64, double?) -> (double)'},

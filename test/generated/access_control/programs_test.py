@@ -137,7 +137,7 @@ class OutsiderTest(NodeTest):
             with self.subTest(seed=seed):
                 is_expelled, protocol = seed & 1, f"till{seed}/1.0"
                 member = await self.start(f"b{seed}")
-                await member.join(lab.ticket)
+                await member.join((await node.domain("lab")).ticket)  # an expulsion ends the earlier invitation
                 till, runs = draw_till(True)
                 engine = await node.durable_engine(protocol, name=f"till{seed}", serves=["lab"],
                                                    callers={"members_of": "lab"})(till)
