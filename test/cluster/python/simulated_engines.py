@@ -238,7 +238,7 @@ class Durable:
         return count
 
     def follow(self, caller, step, ending):
-        getattr(self.context, step)("news")
+        getattr(self.context, step)("news", **({"handlers": ["line"]} if step == "subscribe" else {}))
         if ending == "raise":
             raise hanse.Error("bad_value", "undone")
         if ending == "spoil":
