@@ -25,9 +25,9 @@ public:
 
   // --- what arrives ---
 
-  /// Takes the pieces out of what the router has brought, and makes each large message whole. One whose pieces are gone
-  /// keeps the `transfer` in its header. The router could not see which handler a large message names, so a host that
-  /// does not check that itself passes its `rules`.
+  /// Takes the pieces out of `messages`, and makes each large message whole. If the pieces of a message are gone, the
+  /// message keeps the `transfer` in its header. The router cannot see which handler a large message names, so pass the
+  /// engine's `rules` unless the host checks the handler's rule itself.
   void receive(std::vector<inbound>& messages, compat::host_type* host,
                const std::shared_ptr<const engine_access>& rules = {});
 
