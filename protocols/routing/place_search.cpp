@@ -211,7 +211,9 @@ void place_search::answer(const identity& to, const identity& domain, search_eff
   if (!introducers.empty())
     out.emplace_back(naming_nodes(to, refer_kind, domain, introducers)); // before the search ends
   auto known = nearest(search_place_of(domain), search_nodes_max + 1);
-  std::erase_if(known, [&](const candidate& c) { return c.node == to || c.advert.empty(); });
+  std::erase_if(known, [&](const candidate& c) {
+    return c.node == to || c.advert.empty() || (is_secret && is_secret(c.node, to));
+  });
   if (known.size() > search_nodes_max) known.resize(search_nodes_max);
   out.emplace_back(naming_nodes(to, near_kind, domain, known));
 }

@@ -25,6 +25,7 @@
 #include "hanse/protocols/wire/peer_message.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -90,6 +91,9 @@ class place_search {
 public:
   place_search(const identity& self, random_source& random, const place_search_config& config = {},
                internal::standings_ptr nodes = {});
+
+  /// Returns whether an answer to `asker` must not name this contact. Empty: all may be named.
+  std::function<bool(const identity& node, const identity& asker)> is_secret;
 
   /// There is a link to this node. `advert`: its signed advert; empty if it is not known yet.
   void add(const identity& node, bytes advert, time_ms now, bool is_proven = true);

@@ -2,6 +2,7 @@
 #include "hanse/transport/router/internal/advert_flood.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/routing/peer_book.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/internal/identity_lookup.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -126,6 +127,7 @@ void advert_flood::ask_again(const identity& peer) {
 
 void advert_flood::link_down(const identity& peer) {
   greeted_.erase(peer);
+  withheld_.erase(peer);
 }
 
 /// A peer that cannot look up is always greeted, because it can call only what it is told of.
@@ -150,7 +152,7 @@ bool advert_flood::take_note(byte_view wire, const identity& from) {
 }
 
 /// Without a flood, a peer gets only the adverts of the members of its domains.
-std::vector<bytes> advert_flood::adverts_missing_in(const advert_summary& theirs, const identity& peer) const {
+std::vector<bytes> advert_flood::adverts_missing_in(const advert_summary& theirs, const identity& peer) {
   std::vector<const domain_members*> common;
   for (const auto& [id, domain] : peers_.domains)
     if (domain.contains(peer)) common.push_back(&domain);
@@ -160,8 +162,53 @@ std::vector<bytes> advert_flood::adverts_missing_in(const advert_summary& theirs
       const auto node = node_of(read_claim(wire).value_or(advert_claim{}).subject);
       return std::ranges::none_of(common, [&node](const auto* domain) { return domain->contains(node); });
     });
+  wires = without_secrets(std::move(wires), peer);
   if (auto encoded = note_for(peer)) wires.insert(wires.begin(), *std::move(encoded));
   return wires;
+}
+
+// --- secrets ---
+
+bool advert_flood::hears_all(const identity& peer) const {
+  const auto keeps_it_out = [&](const auto& d) {
+    return d.second.is_private && d.second.contains(scope_.self) && !d.second.contains(peer);
+  };
+  if (!are_domains_loading && std::ranges::none_of(peers_.domains, keeps_it_out)) return true;
+  const auto& book = directory_.options().peers;
+  return book && (book->is_added(peer) || book->is_own(peer));
+}
+
+bool advert_flood::share_domain(const identity& one, const identity& other) const {
+  return std::ranges::any_of(peers_.domains,
+                             [&](const auto& d) { return d.second.contains(one) && d.second.contains(other); });
+}
+
+bool advert_flood::is_secret(const identity& node, const identity& peer) const {
+  const auto has_it = [&node](const auto& d) { return d.second.is_private && d.second.contains(node); };
+  return (are_domains_loading || std::ranges::any_of(peers_.domains, has_it)) && !hears_all(peer) &&
+         !share_domain(node, peer);
+}
+
+/// Any node may be about to join, so not only the present members are left out.
+std::vector<bytes> advert_flood::without_secrets(std::vector<bytes> wires, const identity& peer) {
+  const auto is_withheld = [&](const bytes& wire) {
+    const auto node = node_of(read_claim(wire).value_or(advert_claim{}).subject);
+    return node != peer && node != scope_.self && !share_domain(node, peer);
+  };
+  if (!hears_all(peer) && std::erase_if(wires, is_withheld) > 0) withheld_.insert(peer);
+  return wires;
+}
+
+void advert_flood::introduce(const std::vector<identity>& nodes, const domain_members& domain) {
+  for (const auto& peer : withheld_) {
+    if (!domain.contains(peer)) continue;
+    for (const auto& node : nodes) {
+      if (node == peer || !domain.contains(node) || !store_.node(node)) continue;
+      std::vector<bytes> wires{store_.node(node)->wire};
+      for (const auto& engine : store_.engines_of(node)) wires.push_back(store_.engine(engine)->wire);
+      scope_.out.adverts.push_back({std::move(wires), {}, peer});
+    }
+  }
 }
 
 // --- adverts ---

@@ -539,7 +539,17 @@ void directory::show_hidden() {
 void directory::show_hidden_to(const identity& node) {
   if (!connected(node)) return;
   nodes_to_show_.insert(node);
+  if (flood_->hears_all(node)) send_withheld(node);
   change();
+}
+
+void directory::send_withheld(const identity& peer) {
+  if (flood_->take_withheld(peer)) complete({}, peer);
+}
+
+void directory::set_domains_loading(bool are_loading) {
+  flood_->are_domains_loading = are_loading;
+  for (const auto& [node, load] : connected_) send_withheld(node);
 }
 
 void directory::unpin(const identity& node) {
@@ -958,6 +968,9 @@ expected<unit> directory::set_domain(domain_members d) {
   known = std::move(d);
   for (const auto& node : affected) publish_standing(node);
   for (const auto& [node, load] : connected_) nodes_to_show_.insert(node);
+  flood_->introduce(affected, known);
+  for (const auto& node : affected)
+    if (known.contains(node)) send_withheld(node);
   for (const auto& news : flood_->members_changed(known))
     for (const auto& wire : news.wires) pass_on(wire, news.except);
   for (const auto& node : removed) forget_if_gone(node);

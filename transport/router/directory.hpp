@@ -37,8 +37,13 @@ struct directory_options {
   routing_policies policies = {};
   std::size_t flooded_nodes = 256;  ///< in a larger network, nodes look adverts up; see internal/advert_flood.hpp
   bool order_through_others = true; ///< as in node_options
-  bool replaces_middleman = false;  ///< as in node_tuning
-  bool has_disk = true;             ///< false: reliable messages need not wait for their marks
+  /// A broken link or a restart ends a plain engine for its watchers, and their messages never reach its successor.
+  /// Order then holds only within each stream.
+  bool ends_at_loss = false;
+  bool has_sessions = false; ///< peers may open sessions, which report their own losses
+  /// Returns what this node answers in place of a deleted engine, if anything.
+  std::function<std::optional<envelope>(const envelope& request)> answer_for_deleted = {};
+  bool has_disk = true; ///< false: reliable messages need not wait for their marks
   internal::incarnation incarnation = {};
   time_ms created_ms = 0; ///< when the node has started without any data; 0: it had some
   /// Returns the operator's advert of a node or an engine, or null. Simulated nodes share one table in this way, so
@@ -226,6 +231,7 @@ public:
 
   /// Looks again at which hidden engines `node` may see, because it may call more of them now.
   void show_hidden_to(const identity& node);
+  void set_domains_loading(bool are_loading);
 
   /// Takes back the operator's addresses of a node, unless a domain has it as an introducer.
   void unpin(const identity& node);
@@ -342,6 +348,7 @@ private:
   void take_found(const identity& subject);
   void check_waiting();
   void show_hidden();
+  void send_withheld(const identity& peer);
   bool learn_hidden(const bytes& wire, const identity& from);
   void share_with_members(const identity& engine, const bytes& whole);
   bool take_member_note(byte_view wire, const identity& from); ///< false: it is no such note

@@ -30,7 +30,9 @@ constexpr std::uint64_t last_search_kind = 4; ///< referrals are for private dom
 identity_lookup::identity_lookup(router_scope& scope, directory& known, random_source& random)
     : scope_(scope), directory_(known), store_(known.adverts()), random_(random),
       search_(scope.self, random, identity_search_config, scope.limits.nodes),
-      search_quota_(scope.limits.sought_identities), publisher_quota_(scope.limits.kept_adverts) {}
+      search_quota_(scope.limits.sought_identities), publisher_quota_(scope.limits.kept_adverts) {
+  search_.is_secret = [&known](const auto& node, const auto& asker) { return known.flood().is_secret(node, asker); };
+}
 
 const bytes* identity_lookup::advert_of(const identity& subject) const {
   if (const auto* engine = store_.engine(subject)) return &engine->wire;

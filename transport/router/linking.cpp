@@ -70,7 +70,7 @@ expected<unit> keep_link_for_program(router_parts& r, const identity& peer, cons
 
 /// The usual backoff could let a monitor fire although its node can be dialled again.
 void hurry_dials(router_parts& r, const identity& node) {
-  if (r.replaces_middleman() && !r.links.contains(node))
+  if (r.ends_at_loss() && !r.links.contains(node))
     r.connections.hurry(node, r.now() + down_after_ms + router_tend_ms, r.now());
 }
 
@@ -117,7 +117,7 @@ static void use_link(router_parts& r, link_id id, const receiver& link, link_pee
     if (r.requests.get(message))
       outcomes::give_up(r, message,
                         {errc::in_doubt, "its node was restored, and the replaced machine may have handled it"});
-  if (!has_restarted && forgotten.empty() && !r.replaces_middleman()) return;
+  if (!has_restarted && forgotten.empty() && !r.ends_at_loss()) return;
   // A message that was given up must not leave now.
   const auto has_ended = [&r](const outbound& m) { return m.message.stream && !r.streams.is_under_way(m.message); };
   for (auto& waiting : fx.transmit) std::erase_if(waiting.messages, has_ended);
@@ -244,17 +244,24 @@ void renew_ids(router_parts& r) {
 }
 
 void prepare_links(router_parts& r) {
-  const auto& flood = r.known.flood();
+  auto& flood = r.known.flood();
   // A peer whose link has served only lookups so far lacks the adverts that it needs for any other message.
   const auto is_lookup = [](const outbound& m) { return m.message.protocol.name == lookup_protocol().name; };
   if (!flood.has_greeted_all())
     for (const auto& batch : r.scope.out.to_links)
       if (!flood.is_greeted(batch.node) && !std::ranges::all_of(batch.messages, is_lookup)) greet(r, batch.node);
-  for (auto& news : r.scope.out.adverts)
-    if (news.links.empty())
-      for (const auto& [peer, link] : r.links.all())
-        if (news.to ? peer == news.to : peer != news.except && flood.is_greeted(peer))
-          news.links.push_back(link.handle);
+  std::vector<advert_news> partial;
+  for (auto& news : r.scope.out.adverts) {
+    if (!news.links.empty()) continue;
+    for (const auto& [peer, link] : r.links.all()) {
+      if (news.to ? peer != news.to : peer == news.except || !flood.is_greeted(peer)) continue;
+      if (news.to || news.except == r.self() || flood.hears_all(peer))
+        news.links.push_back(link.handle);
+      else if (auto wires = flood.without_secrets(news.wires, peer); !wires.empty())
+        partial.push_back({std::move(wires), {}, peer, {link.handle}});
+    }
+  }
+  std::ranges::move(partial, std::back_inserter(r.scope.out.adverts));
 }
 
 // --- a link goes away ---

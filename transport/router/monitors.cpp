@@ -57,7 +57,7 @@ void monitors::engine_is_down(const identity& engine, const error& why, bytes ex
   table_.unwatch(engine);
   const bool may_return = why.code == errc::unreachable && is_durable(known_.adverts(), engine);
   fx.gone.push_back({engine, why, std::move(exit_reason), may_return});
-  fx.routes_again |= replaces_middleman(); // there, a message to an engine that has ended waits for its watch
+  fx.routes_again |= ends_at_loss(); // then a message to an engine that has ended waits for its watch
 }
 
 /// Only a durable engine keeps its state in a restart or a move.
@@ -72,9 +72,8 @@ void monitors::lose_touch(const identity& engine, const char* why, monitor_effec
   engine_is_down(engine, {errc::unreachable, why}, {}, fx);
 }
 
-/// As with CAF's middleman, messages to an actor that is down never reach its successor.
 void monitors::give_up_calls(const identity& engine, const char* why, monitor_effects& fx) const {
-  if (replaces_middleman() && !is_durable(known_.adverts(), engine)) fx.give_up.emplace_back(engine, why);
+  if (ends_at_loss() && !is_durable(known_.adverts(), engine)) fx.give_up.emplace_back(engine, why);
 }
 
 void monitors::engine_moved(const identity& engine, const identity& node, time_ms now, monitor_effects& fx) {
@@ -131,17 +130,17 @@ void monitors::peer_down(const identity& node, time_ms now, monitor_effects& fx)
   fx.hurry.push_back(node);
 }
 
-/// A node that was suspended has not noticed its absence. As with CAF's middleman, both ends must see the break.
+/// A node that was suspended has not noticed its absence. With `ends_at_loss`, both ends must see the break.
 void monitors::tell_of_break(const identity& node, monitor_effects& fx) {
   const auto* link = links_.find(node);
-  if (link && table_.take_break(node, link->far.life) && replaces_middleman())
+  if (link && table_.take_break(node, link->far.life) && ends_at_loss())
     fx.tell.push_back({node, {.engine = self_, .has_restarted = true}});
 }
 
 /// The break does not concern a watch that has begun with the present link.
 void monitors::hear_of_break(const identity& node, monitor_effects& fx) {
   const auto* link = links_.find(node);
-  if (!link || !replaces_middleman()) return;
+  if (!link || !ends_at_loss()) return;
   for (const auto& engine : table_.watched_at(node))
     if (table_.was_reached_before(engine, link->first_id))
       lose_touch(engine, "its node has taken this one for gone", fx);

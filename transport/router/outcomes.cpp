@@ -10,7 +10,7 @@ namespace hanse::internal::outcomes {
 static bool is_lost_in_stop(const router_parts& r, const pending_request& request, errc why) {
   const bool is_outage =
       why == errc::timed_out || why == errc::unreachable || why == errc::link_closed || why == errc::in_doubt;
-  return is_outage && extends_stop(r, request) && !r.replaces_middleman();
+  return is_outage && extends_stop(r, request) && !r.has_sessions();
 }
 
 /// Ends the span of a message for which no answer will come.
@@ -219,10 +219,9 @@ void end_overdue(router_parts& r) {
     if (!waits_for_link(r, id)) settle_unheard(r, id, {errc::timed_out, "no answer before the message expired"});
 }
 
-/// As with CAF's middleman, messages to an actor that is down never reach its successor.
 void give_up_calls_to(router_parts& r, const identity& engine, const char* why) {
   const auto& adverts = r.known.adverts();
-  if (!r.replaces_middleman() || is_durable(adverts, engine)) return;
+  if (!r.ends_at_loss() || is_durable(adverts, engine)) return;
   const bool is_node = adverts.node(engine) != nullptr; // its services get messages, too
   const error doubt{errc::in_doubt, std::string{why} + "; the message may have been handled"};
   // The last call goes first, or else it would leave in place of an earlier one. A request that has its answer is no

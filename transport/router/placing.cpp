@@ -63,7 +63,7 @@ void add_engine(router_parts& r, engine_entry e) {
 void engine_restarted(router_parts& r, const identity& engine) {
   const auto* entry = r.engines.find(engine);
   // Other programs rely on `supervise_engine` to hide a restart from monitors.
-  if (!entry || entry->is_durable || !r.replaces_middleman()) return;
+  if (!entry || entry->is_durable || !r.ends_at_loss()) return;
   advertise(r, *entry, entry->advert_version);
   for (const auto& node : r.watchers.watchers_of(engine))
     watching::tell(r, node, {.engine = engine, .has_restarted = true});
@@ -133,7 +133,7 @@ void retire(router_parts& r) {
 /// Takes back the calls of a new handle that have waited for the node of an outdated advert. Returns false, and does
 /// nothing, if a call may have reached the engine there.
 static bool withdraw_unsent_calls(router_parts& r, const identity& engine) {
-  if (!r.replaces_middleman() || !r.watched.is_watched(engine) || r.watched.was_reached(engine)) return false;
+  if (!r.ends_at_loss() || !r.watched.is_watched(engine) || r.watched.was_reached(engine)) return false;
   auto calls = r.requests.all();
   std::erase_if(calls, [&](message_id id) {
     const auto* request = r.requests.get(id);

@@ -354,9 +354,8 @@ static verdict check_access(const router_parts& r, const engine_entry& engine, c
   const auto& m = in.message;
   auto rules = gate_of(r, engine);
   // A peer of the own system proves its secret in a session. So anybody may ask whether this node has sessions.
-  if (r.replaces_middleman() && call && call->header.kind == call_kind::probe &&
-      call->header.handler == asks_for_session && m.protocol.name == actors_protocol().name &&
-      engine.reads_call_headers && !engine.is_durable)
+  if (r.has_sessions() && call && call->header.kind == call_kind::probe && call->header.handler == asks_for_session &&
+      m.protocol.name == actors_protocol().name && engine.reads_call_headers && !engine.is_durable)
     rules.access = nullptr;
   return rules.decide_at_node([&] {
     auto v = visit_of(m, in.peer, call);

@@ -194,6 +194,7 @@ void router::persisted(std::uint64_t token) {
 
 void router::set_domains_loading(bool are_loading) {
   parts_->are_domains_loading = are_loading;
+  parts_->known.set_domains_loading(are_loading);
   internal::receiving::screen_again(*parts_, internal::early_for::domains);
 }
 
@@ -445,11 +446,11 @@ expected<unit> router::set_trust(const identity& id, std::uint8_t trust) {
 
 // --- the stop ---
 
-/// In place of the middleman, the last messages outlast a broken connection as any others do.
+/// With `ends_at_loss`, the last messages outlast a broken connection as any others do.
 void router::begin_stop() {
   auto& r = *parts_;
   if (r.stop.has_begun()) return;
-  r.stop.begin(r.now(), stop_patience_ms + (r.replaces_middleman() ? down_after_ms : 0));
+  r.stop.begin(r.now(), stop_patience_ms + (r.ends_at_loss() ? down_after_ms : 0));
   for (const auto& message : r.streams.under_way()) internal::await_at_stop(r, *message);
 }
 

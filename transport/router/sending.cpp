@@ -9,10 +9,9 @@
 #include "hanse/transport/router/internal/steps.hpp"
 
 #include "hanse/protocols/routing/callee_end.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/topics/topic_body.hpp"
 #include "hanse/protocols/topics/topics.hpp"
-#include "hanse/protocols/turn/internal/turn_causes.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
 
 namespace hanse::internal::sending {
@@ -203,7 +202,10 @@ static void refuse_for_removed(router_parts& r, const post& p) {
 // --- checks, groups and streams ---
 
 /// Whether this node's engine for a domain may lack the message's handler, and another member is to be preferred.
-static bool has_newer_member(router_parts& r, const envelope& e) {
+static bool has_newer_member(router_parts& r, const post& p) {
+  const auto& e = p.message;
+  if (const auto* sender = r.engines.find(e.source); p.reliable && sender && sender->is_durable)
+    return false; // only its own node can take such a message
   if (!r.known.domain(e.destination) || !r.known.is_older(r.self(), e.protocol)) return false;
   const auto decided = r.known.decide({e.destination, e.routing, e.transport, e.id, 0, e.ttl_ms, 0, {}, e.protocol});
   return decided && (decided->members.empty() ? *decided : decided->members.front()).what != route::kind::local;
@@ -227,7 +229,7 @@ static void admit(router_parts& r, post&& p) {
   }
   // A domain that is served here takes its message at once, unless a key or its version must choose the member.
   const bool spreads = e.destination.kind() == identity_kind::composite || r.known.domain(e.destination);
-  if (!p.group && !p.next_hop && spreads && (!is_here(r, e) || e.routing.key != 0 || has_newer_member(r, e)))
+  if (!p.group && !p.next_hop && spreads && (!is_here(r, e) || e.routing.key != 0 || has_newer_member(r, p)))
     return start_group(r, std::move(p));
   e.routing.key = 0;                                              // it does not travel
   if (p.group && !r.groups.sent(p.group, p.member, e.id)) return; // the group has ended while this waited for an id
@@ -435,8 +437,9 @@ void resolve(router_parts& r, envelope&& e, time_ms since_ms) {
   if (deliver_here(r, e)) return;
   const auto decided = r.known.route_of(e);
   if (decided && decided->what != route::kind::local) return forward(r, std::move(e), *decided);
-  if (is_deleted(r.known.adverts(), e.destination))
-    if (auto answer = answer_of_deleted_engine(e))
+  if (const auto& answer_for = r.known.options().answer_for_deleted;
+      answer_for && is_deleted(r.known.adverts(), e.destination))
+    if (auto answer = answer_for(e))
       return receiving::dispatch(r, inbound{*std::move(answer), nullptr, std::nullopt, r.self()});
   if (waits_for_route(r, e, decided, since_ms)) {
     if (!r.waiting.hold_for_route(e, since_ms))
@@ -447,8 +450,7 @@ void resolve(router_parts& r, envelope&& e, time_ms since_ms) {
     return outcomes::refuse(r, e, {errc::engine_down, "the engine is not running"});
   outcomes::refuse(r, e, decided.error());
   // A handle learns of an end through its watch. The watch would miss this end if the engine has already restarted.
-  if (decided.code() == errc::engine_down && r.replaces_middleman() && e.stream &&
-      !is_durable(r.known.adverts(), e.source))
+  if (decided.code() == errc::engine_down && r.ends_at_loss() && e.stream && !is_durable(r.known.adverts(), e.source))
     with_monitors(r, [&](auto& fx) { r.watched.engine_is_down(e.destination, decided.error(), {}, fx); });
 }
 
@@ -489,7 +491,7 @@ static bool may_get_route(const router_parts& r, const envelope& e, const expect
   case errc::permission_denied: // a caller that cannot be dialled dials again
     return e.kind == message_kind::reply && !e.stream;
   case errc::engine_down: // the advert of an end may be older than a new handle, whose watch will tell
-    return r.replaces_middleman() && r.watched.is_watched(to);
+    return r.ends_at_loss() && r.watched.is_watched(to);
   default:
     return false;
   }

@@ -17,7 +17,7 @@ struct watched_engine {
 
   static directory_options options_with(bool replaces_middleman) {
     directory_options options;
-    options.replaces_middleman = replaces_middleman;
+    options.ends_at_loss = options.has_sessions = replaces_middleman;
     return options;
   }
 

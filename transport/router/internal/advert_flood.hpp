@@ -13,6 +13,9 @@
 // A crowded node begins a link with nothing but its own advert, because most of its links serve one lookup. It *greets*
 // the peer with the adverts of its engines as soon as either side uses the link for more.
 //
+// A member of a private domain keeps that domain's nodes *secret*. A peer that is outside of the domain, and that the
+// operator has not added, hears only of the nodes with which it shares a domain. It can still look up any identity.
+//
 // The flood only reads the directory. It decides, and the directory changes its own tables.
 //
 // Invariants: a node whose flood is off publishes its adverts. Only a crowded node has transient adverts, and each of
@@ -73,7 +76,23 @@ public:
   void adverts_received(const identity& peer, bool has_own, bool is_brief);
 
   bool take_note(byte_view wire, const identity& from); ///< false: it is no note
-  std::vector<bytes> adverts_missing_in(const advert_summary& theirs, const identity& peer) const;
+  std::vector<bytes> adverts_missing_in(const advert_summary& theirs, const identity& peer);
+
+  // --- secrets ---
+
+  bool are_domains_loading = false; ///< meanwhile, any node may be secret
+
+  bool hears_all(const identity& peer) const;
+  bool is_secret(const identity& node, const identity& peer) const;
+
+  /// Returns those of the adverts that a peer may hear, and notes if that is not all.
+  std::vector<bytes> without_secrets(std::vector<bytes> wires, const identity& peer);
+
+  /// Returns whether adverts were kept from this peer since the last call.
+  bool take_withheld(const identity& peer) { return withheld_.erase(peer) > 0; }
+
+  /// Tells the members that do not hear all of the nodes that have joined their domain.
+  void introduce(const std::vector<identity>& nodes, const domain_members& domain);
 
   std::vector<identity> to_greet; ///< for the router: peers that have greeted this node first
   std::vector<identity> to_meet;  ///< for the router: peers that have sent their own advert
@@ -96,6 +115,7 @@ private:
   identity node_of(const identity& subject) const;
   bool is_close(const identity& node) const;
   bool knows_too_many() const;
+  bool share_domain(const identity& one, const identity& other) const;
   void set_crowded(bool is_crowded);
   std::optional<bytes> note_for(const identity& peer) const;
   void send_to(const identity& peer, bool with_summary);
@@ -107,6 +127,7 @@ private:
   known_peers peers_;
   forget_function forget_;
   std::map<identity, bool> greeted_; ///< connected peers; true: it was asked for the adverts of a common domain
+  std::set<identity> withheld_;      ///< connected peers
   std::set<identity> early_hosts_;   ///< the nodes that had engines when this node became crowded
   std::unordered_map<identity, time_ms> transient_; ///< when each was last used
   time_ms publish_until_ms_ = 0;

@@ -59,7 +59,7 @@ public:
   void audit() const { table_.audit(); }
 
 private:
-  bool replaces_middleman() const { return known_.options().replaces_middleman; }
+  bool ends_at_loss() const { return known_.options().ends_at_loss; }
   identity reporter_of(const identity& watched) const;
   void watch_at(const identity& engine, const identity& node, time_ms now, monitor_effects& fx);
   bool note_link(const identity& engine, const identity& node);

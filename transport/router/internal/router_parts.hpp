@@ -68,7 +68,8 @@ struct router_parts {
   const identity& self() const noexcept { return scope.self; }
   time_ms now() const noexcept { return scope.now(); }
   bool is_stopping() const noexcept { return has_wound_down; }
-  bool replaces_middleman() const noexcept { return known.options().replaces_middleman; }
+  bool ends_at_loss() const noexcept { return known.options().ends_at_loss; }
+  bool has_sessions() const noexcept { return known.options().has_sessions; }
 };
 
 // --- questions that take several parts to answer ---

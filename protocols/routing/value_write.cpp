@@ -1,5 +1,5 @@
 // See internal/value_write.hpp.
-#include "hanse/protocols/turn/internal/value_write.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
