@@ -10,7 +10,7 @@ namespace hanse::internal {
 void node_monitors::add(const caf::node_id& node, const caf::strong_actor_ptr& representative,
                         const caf::actor_addr& observer) {
   {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     const auto [known, is_new] = observers_.try_emplace(node);
     std::erase_if(known->second, [](const caf::actor_addr& a) { return !caf::actor_cast<caf::strong_actor_ptr>(a); });
     known->second.push_back(observer);
@@ -23,7 +23,7 @@ void node_monitors::add(const caf::node_id& node, const caf::strong_actor_ptr& r
 }
 
 void node_monitors::remove(const caf::node_id& node, const caf::actor_addr& observer) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto known = observers_.find(node);
   if (known == observers_.end()) return;
   auto& all = known->second;
@@ -31,7 +31,7 @@ void node_monitors::remove(const caf::node_id& node, const caf::actor_addr& obse
 }
 
 void node_monitors::report_down(const caf::node_id& node, const caf::error& reason) {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto observers = observers_.extract(node);
   guard.unlock();
   for (const auto& observer : observers.mapped())

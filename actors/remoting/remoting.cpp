@@ -1,5 +1,6 @@
 // The module that takes the place of CAF's middleman. See caf_module.hpp.
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_module.hpp"
 #include "hanse/actors/caf_private/internal/hooked_thread.hpp"
@@ -22,8 +23,8 @@ namespace {
 
 /// CAF gives out only its own modules.
 struct loaded_remotings {
-  std::mutex mutex; ///< guards `all`
-  std::vector<remoting*> all;
+  internal::checked_mutex mutex;
+  std::vector<remoting*> all HANSE_GUARDED_BY(mutex);
 
   static loaded_remotings& get() {
     static loaded_remotings loaded;
@@ -72,7 +73,7 @@ struct remoting::state {
   /// Returns the nodes that still run, the oldest first.
   std::vector<served_node> running() {
     std::vector<served_node> found;
-    const std::lock_guard guard{mutex};
+    const internal::mutex_lock guard{mutex};
     std::erase_if(nodes, [](const entry& e) { return e.core.expired(); });
     for (const auto& [weak, ports, spawn_server] : nodes)
       if (const auto core = weak.lock(); core && !core->posts->is_closed())
@@ -146,19 +147,19 @@ struct remoting::state {
   const std::shared_ptr<internal::node_monitors> monitors = std::make_shared<internal::node_monitors>();
   std::unique_ptr<internal::metrics_page> metrics;
   std::atomic<bool> is_stopping{false};
-  std::mutex start_mutex; ///< guards `own`
-  std::unique_ptr<node> own;
-  std::mutex mutex; ///< guards the members below
-  std::vector<entry> nodes;
-  caf::actor handle;
-  std::vector<caf::actor_addr> waiters; ///< see start_waiter
+  internal::checked_mutex start_mutex;
+  std::unique_ptr<node> own HANSE_GUARDED_BY(start_mutex);
+  internal::checked_mutex mutex;
+  std::vector<entry> nodes HANSE_GUARDED_BY(mutex);
+  caf::actor handle HANSE_GUARDED_BY(mutex);
+  std::vector<caf::actor_addr> waiters HANSE_GUARDED_BY(mutex); ///< see start_waiter
 };
 
 // --- the life of the module ---
 
 remoting::remoting(caf::actor_system& system) : system_(system), state_(std::make_unique<state>(*this)) {
   auto& loaded = loaded_remotings::get();
-  const std::lock_guard guard{loaded.mutex};
+  const internal::mutex_lock guard{loaded.mutex};
   init_global_meta_objects();
   internal::stand_in_for_io_types();
   loaded.all.push_back(this);
@@ -166,13 +167,13 @@ remoting::remoting(caf::actor_system& system) : system_(system), state_(std::mak
 
 remoting::~remoting() {
   auto& loaded = loaded_remotings::get();
-  const std::lock_guard guard{loaded.mutex};
+  const internal::mutex_lock guard{loaded.mutex};
   std::erase(loaded.all, this);
 }
 
 remoting* remoting::of(const caf::actor_system& system) {
   auto& loaded = loaded_remotings::get();
-  const std::lock_guard guard{loaded.mutex};
+  const internal::mutex_lock guard{loaded.mutex};
   const auto found = std::ranges::find(loaded.all, &system, [](const remoting* r) { return &r->system_; });
   return found == loaded.all.end() ? nullptr : *found;
 }
@@ -215,7 +216,7 @@ void remoting::start() {
 void remoting::stop() {
   state_->is_stopping = true;
   const caf::scoped_actor self{system_, true};
-  std::unique_lock guard{state_->mutex};
+  internal::mutex_lock guard{state_->mutex};
   const auto handle = std::exchange(state_->handle, nullptr);
   guard.unlock();
   if (handle) {
@@ -223,7 +224,7 @@ void remoting::stop() {
     self->wait_for(handle);
   }
   state_->metrics.reset();
-  std::unique_lock starting{state_->start_mutex};
+  internal::mutex_lock starting{state_->start_mutex};
   const auto own = std::move(state_->own);
   starting.unlock();
   if (own) own->stop(); // that ends the sessions, and with them the waits for answers
@@ -241,7 +242,7 @@ std::uint16_t remoting::prometheus_scraping_port() const noexcept {
 // --- its nodes ---
 
 expected<node*> remoting::own_node() {
-  const std::lock_guard guard{state_->start_mutex};
+  const internal::mutex_lock guard{state_->start_mutex};
   if (state_->own) return state_->own.get();
   if (state_->is_stopping) return error{errc::cancelled, "the actor system stops"};
   if (!state_->running().empty())
@@ -273,7 +274,7 @@ void remoting::add_node(const std::shared_ptr<node_core>& core) {
   auto& sessions = *core->sessions;
   const auto spawn_server = sessions.has_own_system() ? internal::start_spawn_server(*core, ports) : caf::actor{};
   sessions.set_spawn_server(caf::actor_cast<caf::strong_actor_ptr>(spawn_server));
-  const std::lock_guard guard{state_->mutex};
+  const internal::mutex_lock guard{state_->mutex};
   state_->nodes.push_back({core, std::move(ports), spawn_server.address()});
 }
 
@@ -351,7 +352,7 @@ caf::expected<caf::strong_actor_ptr> remoting::spawn_at(const caf::node_id& node
 }
 
 caf::actor remoting::actor_handle() {
-  const std::lock_guard guard{state_->mutex};
+  const internal::mutex_lock guard{state_->mutex};
   if (!state_->handle)
     state_->handle = system_.spawn<caf::detached + caf::hidden>(
         [this](caf::event_based_actor* self) { return state_->like_middleman_actor(self); });
@@ -375,7 +376,7 @@ caf::actor remoting::state::start_waiter() {
             }};
   };
   auto waiter = module.system_.spawn<caf::detached + caf::hidden>(behavior);
-  const std::lock_guard guard{mutex};
+  const internal::mutex_lock guard{mutex};
   std::erase_if(waiters, [](const caf::actor_addr& a) { return !caf::actor_cast<caf::strong_actor_ptr>(a); });
   waiters.push_back(waiter.address());
   return waiter;

@@ -1,10 +1,10 @@
 // See internal/settings.hpp.
 #include "hanse/actors/remoting/internal/settings.hpp"
+#include "hanse/actors/base/locks.hpp"
 
 #include <caf/config_option_adder.hpp>
 
 #include <map>
-#include <mutex>
 
 namespace hanse::internal {
 namespace {
@@ -32,7 +32,7 @@ public:
 
   /// Hides all but identities and the names of files, because a secret may lack its prefix.
   std::string hide(std::string entry) {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     if (entry.starts_with("secret-file:") || identity::parse(entry) || by_placeholder_.contains(entry)) return entry;
     const auto placeholder = "<hidden " + std::to_string(by_placeholder_.size() + 1) + '>';
     by_placeholder_.emplace(placeholder, std::move(entry));
@@ -40,14 +40,14 @@ public:
   }
 
   std::string reveal(const std::string& entry) {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     const auto found = by_placeholder_.find(entry);
     return found == by_placeholder_.end() ? entry : found->second;
   }
 
 private:
-  std::mutex mutex_;
-  std::map<std::string, std::string> by_placeholder_;
+  checked_mutex mutex_;
+  std::map<std::string, std::string> by_placeholder_ HANSE_GUARDED_BY(mutex_);
 };
 
 /// Takes a value of any type, because CAF would print one that it refuses. own_system::parse checks the entries.

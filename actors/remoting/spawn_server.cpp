@@ -25,7 +25,7 @@ std::string tls_address_of(const std::string& host, std::uint16_t port) {
 
 expected<std::uint16_t> port_table::open(const node_core& core, const std::string& host, std::uint16_t port,
                                          open_port what) {
-  const std::lock_guard changing{change_mutex_};
+  const mutex_lock changing{change_mutex_};
   const auto wanted = tls_address_of(host.empty() ? "::" : host, port);
   if (collides(wanted, port))
     return error{errc::already_exists, "this program has opened it already; unpublish its actor or close it first"};
@@ -34,7 +34,7 @@ expected<std::uint16_t> port_table::open(const node_core& core, const std::strin
     address = ask_transport<std::string>(core, listen_atom_v, tls_address_of("0.0.0.0", port));
   if (!address) return address.error();
   const auto actual = static_cast<std::uint16_t>(std::stoul(address->substr(address->rfind(':') + 1)));
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   auto& open = ports_[actual];
   std::swap(open.actor, what.actor); // the former actor may end with its handle, so that goes after the lock
   open.signatures = std::move(what.signatures);
@@ -45,15 +45,15 @@ expected<std::uint16_t> port_table::open(const node_core& core, const std::strin
 /// The system refuses all other collisions. It never sees these, because the transport lets "::" share its port.
 bool port_table::collides(const std::string& address, std::uint16_t port) {
   const auto everywhere = tls_address_of("::", port);
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto open = ports_.find(port);
   return open != ports_.end() && (address == everywhere || std::ranges::count(open->second.addresses, everywhere) > 0);
 }
 
 bool port_table::close(const node_core& core, const std::function<bool(std::uint16_t, const open_port&)>& is_meant) {
   std::vector<open_port> closing;
-  const std::lock_guard changing{change_mutex_};
-  std::unique_lock guard{mutex_};
+  const mutex_lock changing{change_mutex_};
+  mutex_lock guard{mutex_};
   for (auto i = ports_.begin(); i != ports_.end();)
     if (const auto here = i++; is_meant(here->first, here->second))
       closing.push_back(std::move(ports_.extract(here).mapped()));
@@ -64,13 +64,13 @@ bool port_table::close(const node_core& core, const std::function<bool(std::uint
 }
 
 open_port port_table::at(std::uint16_t port) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto found = ports_.find(port);
   return found == ports_.end() ? open_port{} : found->second;
 }
 
 void port_table::clear() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto all = std::exchange(ports_, {});
   guard.unlock();
 }

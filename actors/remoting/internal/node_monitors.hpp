@@ -3,9 +3,9 @@
 #pragma once
 
 #include "hanse/actors/base/caf_compat.hpp"
+#include "hanse/actors/base/locks.hpp"
 
 #include <map>
-#include <mutex>
 
 namespace hanse::internal {
 
@@ -19,8 +19,8 @@ public:
 private:
   void report_down(const caf::node_id& node, const caf::error& reason);
 
-  std::mutex mutex_;
-  std::map<caf::node_id, std::vector<caf::actor_addr>> observers_;
+  checked_mutex mutex_;
+  std::map<caf::node_id, std::vector<caf::actor_addr>> observers_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::internal

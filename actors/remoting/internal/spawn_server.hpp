@@ -6,6 +6,7 @@
 //   (spawn_atom, type, arguments, signatures)       -> the new actor
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/node_core.hpp"
 
 namespace hanse::internal {
@@ -33,9 +34,9 @@ public:
 private:
   bool collides(const std::string& address, std::uint16_t port);
 
-  std::mutex change_mutex_; ///< lets one `open` or `close` run at a time; the node's threads never take it
-  std::mutex mutex_;        ///< guards `ports_`
-  std::map<std::uint16_t, open_port> ports_;
+  checked_mutex change_mutex_; ///< lets one `open` or `close` run at a time; the node's threads never take it
+  checked_mutex mutex_;
+  std::map<std::uint16_t, open_port> ports_ HANSE_GUARDED_BY(mutex_);
 };
 
 /// The spawn server ends with its node, which must have threads of its own.
