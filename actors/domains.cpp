@@ -8,8 +8,9 @@
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/actors/domains/internal/value_batch.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/store/spilling_memory.hpp"
 #include "hanse/domains/membership/internal/bounded_lattice.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 
 namespace hanse {
 
@@ -30,6 +31,22 @@ std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) 
   return adverts;
 }
 
+/// Reads a few rows at a time, because the values of a domain may not fit into memory.
+static expected<unit> for_each_row(const node_core& core, std::string_view table,
+                                   const std::function<void(const record&)>& take) {
+  constexpr std::size_t rows_at_once = 256;
+  if (!core.durable->has_disk()) return ok();
+  HANSE_TRY(const auto disk, core.durable->disk());
+  const bytes beyond_all{std::byte{0xff}}; // each key begins with an identity
+  for (bytes from; const auto store = disk.lock(); from.emplace_back()) {
+    HANSE_TRY(const auto rows, store->scan(table, from, beyond_all, rows_at_once));
+    std::ranges::for_each(rows, take);
+    if (rows.size() < rows_at_once) return ok();
+    from = rows.back().key;
+  }
+  return error{errc::cancelled, "the node has stopped"};
+}
+
 expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_options options) {
   const auto core = n.core();
   options.machine.follows_overlays = follows_overlays(core->advert.value);
@@ -42,16 +59,19 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
         options.protocols.membership.add(id, internal::with_waiting_blocks_within(*found.factory, waiting_bytes_max)));
   }
   options.machine.clock_lead_ms = [services = core->services] { return services->clock_lead_ms(); };
+  if (core->memory_bytes != 0 && !core->data_dir.empty() && !core->services->is_simulated())
+    options.machine.value_memory = internal::make_spilling_memory(
+        core->data_dir, core->memory_bytes / 16, [services = core->services](const error& why) {
+          services->log(log_level::warning, "operation_failed",
+                        {{"reason", "the values of domains stay in memory: " + to_string(why)}});
+        });
   auto machine = std::make_shared<domain_node>(*core->key, core->services->random(), std::move(options.protocols),
                                                options.machine, core->services->capacity().nodes);
-  const auto complain = [&](std::string_view event, const error& why) {
-    core->services->log(log_level::error, event, {{"reason", to_string(why)}});
-  };
-  for (const auto table : domain_tables) {
-    HANSE_TRY(auto records, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{table}));
-    for (auto& r : records)
-      if (auto done = machine->restore(table, r.key, r.value); !done) complain("domain_not_restored", done.error());
-  }
+  for (const auto table : domain_tables)
+    HANSE_CHECK(for_each_row(*core, table, [&](const record& r) {
+      if (const auto done = machine->restore(table, r.key, r.value); !done)
+        core->services->log(log_level::error, "domain_not_restored", {{"reason", to_string(done.error())}});
+    }));
   HANSE_CHECK(internal::restore_keys(*core, *machine));
   auto actor = internal::spawn_on<domain_actor, domain_actor::stateful_impl<domain_shell>>(
       core->services->threads(), n.system(), core, std::move(machine));

@@ -19,6 +19,14 @@ inline constexpr std::string_view expelled_table = "expelled";             ///< 
 inline constexpr std::array<std::string_view, 4> domain_tables{"domain", domain_role_table, lace_table,
                                                                domain_key_table};
 
+/// A row of domain_key_table with this key says that the domain's keys are newer than its other rows, which are from a
+/// backup. The node then repeats the expulsions that the keys tell of.
+inline bytes restored_keys_row(const identity& domain) {
+  auto key = to_bytes(domain.wire());
+  key.push_back(std::byte{'r'});
+  return key;
+}
+
 /// The protocol that carries a body.
 enum class domain_channel : std::uint8_t {
   join,    ///< hanse.join

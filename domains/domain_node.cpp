@@ -79,7 +79,9 @@ domain_node::domain_node(const key_pair& own, random_source& random, domain_prot
                          domain_node_config config, const internal::standings_ptr& nodes)
     : own_(own), self_(own.identity()), random_(random), protocols_(std::move(protocols)), config_(config),
       adverts_(config.adverts, nodes), introducer_(self_, random, config.introducer, nodes),
-      requester_(self_, random, config.requester), search_(self_, random, config.search, nodes) {}
+      requester_(self_, random, config.requester), search_(self_, random, config.search, nodes) {
+  search_.is_secret = std::bind_front(&domain_node::is_secret, this);
+}
 
 domain_node::~domain_node() = default;
 
@@ -112,7 +114,7 @@ domain_node::entry& domain_node::make_entry(const identity& domain) {
 expected<std::unique_ptr<membership_protocol>> domain_node::make_membership(const identity& domain,
                                                                             const protocol_stack& stack, bool is_new) {
   const auto judge = [domain](byte_view data) { return judge_advert(domain, data); };
-  return protocols_.open(stack, {domain, own_, judge, random_, is_new, config_.clock_lead_ms});
+  return protocols_.open(stack, {domain, own_, judge, random_, is_new, config_.clock_lead_ms, value_memory()});
 }
 
 expected<unit> domain_node::open_membership(entry& e, bool is_new) {
@@ -132,6 +134,10 @@ expected<unit> domain_node::restore(std::string_view table, byte_view key, byte_
   HANSE_TRY(const auto domain, identity::decode(key.first(identity::size_bytes)));
   if (!std::ranges::contains(domain_tables, table)) return error{errc::not_found, "table"};
   auto* e = &make_entry(domain);
+  if (table == domain_key_table && equal(key, restored_keys_row(domain))) {
+    e->was_restored = e->completes_expulsions = true;
+    return ok();
+  }
   if (table == domain_key_table) return restore_key_history(*e, value);
   if (table == lace_table) {
     HANSE_CHECK(open_membership(*e, false));
@@ -236,6 +242,10 @@ void domain_node::start(time_ms now, domain_effects& out) {
         out.push_back(domain_event{"domain_refused", domain, {}, opened.error()});
         continue;
       }
+      // Release 0.10 has kept the key in an expulsion. A rotation would have left the old key in the list.
+      e->has_first_key = e->keys.size() == 1 && e->history.generation == 0 &&
+                         is_introducer(adverts_.find(domain)->value, self_) &&
+                         !predecessor_of(adverts_.find(domain)->value);
       activate(*e, now, out);
     } else if (e->role == domain_role::joining) {
       if (auto asked = ask_in(*e, false, now, out); !asked) set_role(*e, domain_role::outside, asked.error(), out);
@@ -594,6 +604,11 @@ expected<unit> domain_node::gather(const identity& domain, std::string key, std:
   auto written = e->membership->gather(std::move(key), std::move(value), now, effects);
   if (!effects.empty()) take(*e, std::move(effects), now, out);
   return written;
+}
+
+bool domain_node::has_unreported_changes(const identity& domain) const {
+  const auto* e = find_active(domain);
+  return e != nullptr && e->lattice() != nullptr && e->lattice()->has_unreported_changes();
 }
 
 void domain_node::end_gathering(time_ms now, domain_effects& out) {

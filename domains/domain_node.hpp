@@ -40,6 +40,7 @@ struct domain_node_config {
   /// names it as an introducer by an earlier advert, it has lost its data since. 0: unknown, or it has no disk.
   std::uint64_t first_version = 0;
   std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; node_domains sets it
+  std::shared_ptr<std::pmr::memory_resource> value_memory = {}; ///< for the values of all domains; null: the heap
 };
 
 /// A domain that this node should enter.
@@ -205,6 +206,13 @@ public:
   std::vector<bytes> moved_introducers(const identity& domain, const bytes& own_advert) const;
   const identity& self() const noexcept { return self_; }
 
+  std::pmr::memory_resource* value_memory() const noexcept {
+    return config_.value_memory ? config_.value_memory.get() : std::pmr::get_default_resource();
+  }
+
+  /// Whether the next `tick` reports more changes of values. Many changes at once take several.
+  bool has_unreported_changes(const identity& domain) const;
+
 private:
   struct entry;
   template <class Effects>
@@ -256,6 +264,8 @@ private:
   bool was_admitted(const entry& e, const identity& node) const;
   expected<unit> offer_keys(entry& e, psk_list keys);
   void rotate_keys(entry& e, bool is_by_operator, time_ms now, domain_effects& out);
+  std::vector<identity> admitted_by_ended_key(const entry& e) const;
+  void complete_expulsions(entry& e, time_ms now, domain_effects& out);
   void check_keys(entry& e, time_ms now);
   void share_keys(entry& e, time_ms now, domain_effects& out);
   void send_keys(const entry& e, const identity& to, bool wants_answer, domain_effects& out);
@@ -285,6 +295,7 @@ private:
   void inherit(entry& e, time_ms now, domain_effects& out);
   bool is_private(const identity& domain) const;
   bool may_hear_of(const entry& e, const identity& node) const;
+  bool is_secret(const identity& node, const identity& asker) const;
   bool announces(const entry& e) const;
   const signed_domain_advert* sought_advert(const search_asked& asked) const;
   void announce_to(const search_ended& keepers, time_ms now, domain_effects& out);

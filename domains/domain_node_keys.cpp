@@ -143,18 +143,68 @@ void domain_node::rotate_keys(entry& e, bool is_by_operator, time_ms now, domain
   out.push_back(domain_event{keys_rotated_event, e.domain, self_, {}});
 }
 
+/// Returns the members that this node has admitted for the first time after an expulsion, but before it knew of that.
+/// The expulsion had ended their invitation, so they may be the expelled node under a new identity.
+std::vector<identity> domain_node::admitted_by_ended_key(const entry& e) const {
+  const auto* lattice = e.lattice();
+  if (lattice == nullptr || !may_admit(e, self_)) return {};
+  const auto& map = lattice->map();
+  const auto& g = lattice->lace().graph();
+  const auto& config = adverts_.find(e.domain)->value;
+  const auto* old = find_active(predecessor_of(config));
+  std::vector<std::pair<block_index, time_ms>> expulsions;
+  for (const auto& node : map.expelled())
+    if (const auto b = map.removal_of(node); b != no_block && !g[b].bare && g.creator(b) != self_)
+      if (const auto op = decode_map_op(g.payload(b))) expulsions.emplace_back(b, op->at_ms);
+  auto members = expulsions.empty() ? std::vector<identity>{} : lattice->member_ids();
+  std::erase_if(members, [&](const identity& node) {
+    const auto grant = map.last_grant(node);
+    if (grant == no_block || g.creator(grant) != self_ || lattice->level_of(node) != config.join_level) return true;
+    const auto was_missed = [&](const auto& x) {
+      return g.concurrent(x.first, grant) && x.second < map.admitted_ms(node);
+    };
+    return (old != nullptr && old->membership->is_member(node)) || std::ranges::none_of(expulsions, was_missed);
+  });
+  return members;
+}
+
+/// Expels the nodes that are members only because this node has missed an expulsion, or has lost it in a restore.
+/// None of them has the newest key, so that key stays.
+void domain_node::complete_expulsions(entry& e, time_ms now, domain_effects& out) {
+  e.completes_expulsions = false;
+  const auto was_readmitted = [&e](const identity& node) {
+    return e.lattice() == nullptr || e.lattice()->map().was_ever_expelled(node);
+  };
+  auto nodes = admitted_by_ended_key(e);
+  if (e.was_restored) nodes.append_range(e.history.expelled.value_or(std::vector<identity>{}));
+  for (const auto& node : nodes) {
+    if (!e.membership->is_member(node) || was_readmitted(node)) continue;
+    if (e.history.expelled && !std::ranges::contains(*e.history.expelled, node)) e.history.expelled->push_back(node);
+    e.history.is_stored = false;
+    e.key_holders.clear();
+    const auto done = e.membership->expel(node, now, taking<membership_effects>{*this, now, out, &e});
+    out.push_back(domain_event{"expulsion_completed", e.domain, node, done ? error{} : done.error()});
+  }
+  if (std::exchange(e.was_restored, false))
+    out.push_back(domain_write{domain_key_table, {{restored_keys_row(e.domain), std::nullopt}}, {}, 0});
+}
+
 /// Notices that the newest key is older than an expulsion. From then on, this node admits nobody by that key.
 void domain_node::check_keys(entry& e, time_ms now) {
   if (e.role != domain_role::member || e.keys.empty() || !is_private(e.domain)) return;
   auto expelled = e.membership->expelled();
+  e.completes_expulsions |= std::exchange(e.expelled_count, expelled.size()) < expelled.size();
   const auto has_ended_there = [&](const identity& predecessor) { // a program may start a successor with its first key
     const auto* old = find_entry(predecessor);
     if (old == nullptr) return false;
     if (has_same_newest_key(old->keys, e.keys)) return old->rotates_at.has_value();
     return std::ranges::contains(old->history.former, digest_of_key(e.keys.front()));
   };
-  if (!e.history.expelled && e.is_complete && !e.awaits_history)
-    e.history.expelled = std::ranges::any_of(e.predecessors, has_ended_there) ? std::vector<identity>{} : expelled;
+  if (!e.history.expelled && e.is_complete && !e.awaits_history) {
+    const bool has_ended =
+        std::exchange(e.has_first_key, false) || std::ranges::any_of(e.predecessors, has_ended_there);
+    e.history.expelled = has_ended ? std::vector<identity>{} : expelled;
+  }
   if (!e.history.expelled) return;
   std::ranges::sort(expelled);
   std::ranges::sort(*e.history.expelled);

@@ -30,6 +30,10 @@ domain_members domain_node::own_view(const entry& e) const {
   }
   if (e.role == domain_role::member && e.membership && e.membership->is_member(self_)) {
     m.members = e.membership->member_ids();
+    if (e.was_restored && e.history.expelled && e.lattice() != nullptr) // until `complete_expulsions`
+      std::erase_if(m.members, [&e](const identity& node) {
+        return std::ranges::contains(*e.history.expelled, node) && !e.lattice()->map().was_ever_expelled(node);
+      });
     if (e.witness && !m.contains(e.witness) && !e.membership->was_member(e.witness))
       m.members.insert(std::ranges::upper_bound(m.members, e.witness), e.witness); // without a level
     if (e.overlay) m.distant = e.overlay->distant();
@@ -110,6 +114,17 @@ bool domain_node::is_private(const identity& domain) const {
 bool domain_node::may_hear_of(const entry& e, const identity& node) const {
   return !is_private(e.domain) || e.membership->is_member(node) || e.membership->was_member(node) ||
          is_introducer(adverts_.find(e.domain)->value, node);
+}
+
+/// Whether `node` is in some domain with this node, and `asker` may hear of none of these.
+bool domain_node::is_secret(const identity& node, const identity& asker) const {
+  bool is_member = false;
+  for (const auto& [domain, e] : entries_) {
+    if (!e->is_active() || !e->membership->is_member(node)) continue;
+    if (may_hear_of(*e, asker)) return false;
+    is_member = true;
+  }
+  return is_member;
 }
 
 /// Whether this node is an introducer, which stores the advert at the nodes near the domain, so that others find it

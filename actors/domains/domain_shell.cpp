@@ -7,7 +7,7 @@
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/domains/domain_message.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse {

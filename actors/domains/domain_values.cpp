@@ -20,7 +20,8 @@ std::optional<std::string> text_value_of(const membership_protocol& membership, 
 
 /// Changes are numbered from the time in microseconds, so cursors from before a restart are recognised.
 domain_shell::domain_values& domain_shell::values_of(const identity& domain) {
-  return values_.try_emplace(domain, domain_values{value_index{core_->services->now_us()}}).first->second;
+  return values_.try_emplace(domain, domain_values{value_index{core_->services->now_us(), node().value_memory()}})
+      .first->second;
 }
 
 void domain_shell::note_value(const domain_change& change) {
@@ -50,6 +51,11 @@ expected<std::string> domain_shell::get_value(const identity& domain, const std:
 expected<key_page> domain_shell::list_keys(const key_query& query) {
   HANSE_CHECK(readable(query.domain));
   perform_gathered(); // the index learns of keys from the effects
+  while (node().has_unreported_changes(query.domain)) {
+    domain_effects out;
+    node().tick(now(), out);
+    perform(std::move(out));
+  }
   return values_of(query.domain).index.keys(query);
 }
 

@@ -1,11 +1,11 @@
-// Performs the writes that durable engines of this node have committed (protocols/turn/internal/value_write.hpp).
+// Performs the writes that durable engines of this node have committed (protocols/routing/internal/value_write.hpp).
 //
 // No write waits here. One that is not possible yet is refused with `queue_full`, and its engine repeats it. The store
 // has the number of each engine's last write in each domain, so the writes keep their order, and a repetition has no
 // effect. When an engine moves, `read_engine_data` leaves out its writes up to that number.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

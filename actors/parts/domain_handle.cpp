@@ -6,7 +6,7 @@
 #include "hanse/actors/parts/internal/content_files.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
 #include "hanse/domains/content/folder_stream.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 
 namespace hanse {
 

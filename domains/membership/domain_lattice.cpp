@@ -24,6 +24,7 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
   HANSE_CHECK(in.finish());
   if (setup.is_new) c.lace.tip_answers_min = 1;
   c.clock_lead_ms = setup.clock_lead_ms;
+  c.value_memory = setup.value_memory;
   return std::unique_ptr<membership_protocol>{
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
 }
@@ -195,6 +196,10 @@ void domain_lattice::begin_values(bool is_own_block, time_ms now) {
   } else if (is_own_block && !values_->has_joined() && lace_.graph().creators() == 1) {
     values_->assume_current();
   }
+}
+
+bool domain_lattice::has_unreported_changes() const {
+  return values_->has_unreported_changes();
 }
 
 /// Tells the values of new blocks, and removes the changes of registers that entries hide.

@@ -30,6 +30,7 @@ struct lattice_config {
   std::uint32_t archive_ms = 30'000;           ///< an archive that has not arrived after this time is given up
   std::size_t archive_step_bytes = 128 * 1024; ///< bytes of an archive that one tick processes
   std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
+  std::pmr::memory_resource* value_memory = std::pmr::get_default_resource();
 };
 
 /// `random` must outlive the machine.
@@ -132,6 +133,7 @@ public:
   std::string lacks() const override;
   lace_drawing drawing(std::size_t blocks_max) const override;
 
+  bool has_unreported_changes() const; ///< of values; the next `tick` reports more
   const membership_map& map() const noexcept { return map_; }
   const blocklace& lace() const noexcept { return lace_; }
   const lace_sync_stats& sync_stats() const noexcept { return sync_.stats(); }

@@ -119,7 +119,7 @@ expected<std::vector<bytes>> domain_lattice::news_for(byte_view theirs) const {
     if (values_->table().hash_of(range) == held.hashes[i]) continue;
     const auto all = values_->table().leaf(range, SIZE_MAX);
     for (const auto& entry : all.value_or(internal::value_list{}))
-      if (entry->signature != internal::entry_signature::missing) entries.add(entry->wire.view());
+      if (entry->signature != internal::entry_signature::missing) entries.add(entry->wire);
   }
   entries.finish();
   return items;

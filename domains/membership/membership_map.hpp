@@ -100,6 +100,8 @@ public:
   /// Whether `who` was a member once and is none now.
   bool was_member(const identity& who) const noexcept;
 
+  bool was_ever_expelled(const identity& who) const noexcept;
+
   /// Whether `who` was expelled and has not been added since. Such a node may not simply join again.
   bool is_expelled(const identity& who) const noexcept;
 

@@ -10,6 +10,7 @@
 
 #include <functional>
 #include <map>
+#include <memory_resource>
 #include <variant>
 
 namespace hanse {
@@ -243,6 +244,7 @@ struct membership_setup {
   random_source& random;
   bool is_new = true; ///< this node has not written here yet, so a single answer may confirm its tip
   std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
+  std::pmr::memory_resource* value_memory = std::pmr::get_default_resource(); ///< it may outgrow the node's bound
 };
 
 using protocol_parameters = std::map<std::string, std::string>;

@@ -303,6 +303,12 @@ bool membership_map::was_member(const identity& who) const noexcept {
   return std::ranges::any_of(keys_[k].ops, [&](block_index b) { return records_[b].applied; });
 }
 
+bool membership_map::was_ever_expelled(const identity& who) const noexcept {
+  const auto k = find_key(who);
+  const auto expels = [this](block_index b) { return records_[b].applied && records_[b].kind == map_op_kind::revoke; };
+  return k != no_key && std::ranges::any_of(keys_[k].ops, expels);
+}
+
 block_index membership_map::removal_of(const identity& who) const noexcept {
   if (!was_member(who)) return no_block;
   const auto newest_of = [&](const std::vector<block_index>& ops, auto&& wanted) {

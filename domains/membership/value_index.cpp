@@ -4,11 +4,11 @@
 
 namespace hanse {
 
-void value_index::changed(const std::string& key, bool exists) {
-  auto& known = keys_[key];
+void value_index::changed(std::string_view key, bool exists) {
+  auto& [own_key, known] = *keys_.try_emplace(std::pmr::string{key}).first;
   order_.erase(known.number);
   known = {++last_, exists};
-  order_.emplace(last_, key);
+  order_.emplace(last_, own_key);
 }
 
 void value_index::succeed(const value_index& earlier) {
@@ -20,11 +20,12 @@ void value_index::succeed(const value_index& earlier) {
 
 key_page value_index::keys(const key_query& query) const {
   key_page page;
-  auto i = query.after < query.prefix ? keys_.lower_bound(query.prefix) : keys_.upper_bound(query.after);
+  auto i = query.after < query.prefix ? keys_.lower_bound(std::string_view{query.prefix})
+                                      : keys_.upper_bound(std::string_view{query.after});
   for (; i != keys_.end() && i->first.starts_with(query.prefix) && !page.more; ++i) {
     if (!i->second.exists) continue;
     page.more = page.keys.size() >= std::min(query.count, value_page_keys_max);
-    if (!page.more) page.keys.push_back(i->first);
+    if (!page.more) page.keys.emplace_back(i->first);
   }
   return page;
 }
@@ -36,7 +37,8 @@ expected<change_page> value_index::changes(const change_query& query, const valu
   std::size_t size = 0;
   for (auto i = order_.upper_bound(page.next.seen); i != order_.end(); ++i) {
     if (size >= value_page_bytes_max || page.changes.size() == value_page_keys_max) break;
-    const auto& [number, key] = *i;
+    const auto number = i->first;
+    const std::string key{i->second};
     page.next.seen = number;
     if (!key.starts_with(query.prefix)) continue;
     auto value = value_of(key);

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <map>
+#include <memory_resource>
 #include <optional>
 #include <vector>
 
@@ -58,9 +59,11 @@ public:
   using value_reader = std::function<std::optional<std::string>(const std::string& key)>;
 
   /// Numbers the changes from `first`, which must be above the numbers of all earlier indexes of this domain here.
-  explicit value_index(std::uint64_t first) : first_(first), last_(first) {}
+  explicit value_index(std::uint64_t first, std::pmr::memory_resource* memory = std::pmr::get_default_resource())
+      : first_(first), last_(first), keys_(memory), order_(memory) {}
+  value_index(value_index&&) = default; // a copy would have views of this one's keys
 
-  void changed(const std::string& key, bool exists);
+  void changed(std::string_view key, bool exists);
 
   /// Goes on for the readers of another index. They get each key once more.
   void succeed(const value_index& earlier);
@@ -78,8 +81,8 @@ private:
   };
 
   std::uint64_t first_, last_;
-  std::map<std::string, state> keys_;
-  std::map<std::uint64_t, std::string> order_; ///< keys by the number of their last change
+  std::pmr::map<std::pmr::string, state, std::less<>> keys_;
+  std::pmr::map<std::uint64_t, std::string_view> order_; ///< keys by the number of their last change
 };
 
 } // namespace hanse

@@ -27,6 +27,14 @@ constexpr time_ms older_values_ms = 10'000; // until the values of an older inst
 constexpr std::size_t checked_at_once = 256;
 constexpr std::size_t rows_at_once = 1024;
 
+/// A flush reports changes up to this size, where each counts `change_overhead_bytes` more. After a start, all values
+/// are changes, and they may not fit into memory at once.
+constexpr std::size_t reported_bytes_max = 1 << 20, change_overhead_bytes = 512;
+
+std::optional<short_hash> hash_of_value(const std::optional<bytes>& value) {
+  return value.transform([](byte_view data) { return shortened(blake2b_256({data})); });
+}
+
 value_stamp latest_stamp(const value_list& entries) {
   value_stamp latest = 0;
   for (const auto& e : entries) latest = std::max(latest, e->stamp);
@@ -48,9 +56,10 @@ bool has_new_date(const value_entry& entry) {
 shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync,
                              random_source& random, const lattice_config& config)
     : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), random_(random),
-      table_(domain, config.clock_lead_ms), verifier_(domain), rounds_(lace_sync_config{}.forward_ms) {
+      table_(domain, config.clock_lead_ms, config.value_memory), verifier_(domain),
+      rounds_(lace_sync_config{}.forward_ms) {
   table_.on_change = [this](std::string_view key) {
-    if (!before_.contains(key)) before_.emplace(key, value_of(key));
+    if (!before_.contains(key)) before_.emplace(key, hash_of_value(value_of(key)));
   };
 }
 
@@ -63,7 +72,7 @@ bool shared_values::owns_row(byte_view key) noexcept {
 
 expected<unit> shared_values::restore(byte_view key, byte_view value) {
   if (key.size() > identity::size_bytes) {
-    HANSE_TRY(auto entry, read_entry(domain_, value));
+    HANSE_TRY(auto entry, read_entry(domain_, value, table_.memory()));
     restored_.push_back(std::move(entry));
     return ok();
   }
@@ -115,8 +124,13 @@ void shared_values::flush(time_ms now, membership_effects& out) {
   flush_rows(out);
   send_updates(now);
   for (auto& effect : std::exchange(out_, {})) out.push_back(std::move(effect));
-  for (const auto& [key, before] : std::exchange(before_, {}))
-    if (auto value = value_of(key); value != before) out.emplace_back(value_changed{key, std::move(value)});
+  for (std::size_t size = 0; size < reported_bytes_max && !before_.empty(); before_.erase(before_.begin())) {
+    const auto& [key, before] = *before_.begin();
+    auto value = value_of(key);
+    size += change_overhead_bytes + (value ? value->size() : 0);
+    if (value.has_value() != before.has_value() || hash_of_value(value) != before)
+      out.emplace_back(value_changed{std::string{key}, std::move(value)});
+  }
 }
 
 // --- values ---
@@ -155,7 +169,7 @@ bool shared_values::fits_share(const value_entry& entry, time_ms now) const {
 void shared_values::sign(value_statement statement, const value_list& replaced, time_ms now) {
   statement.stamp = std::max(statement.stamp, latest_stamp(replaced) + 1);
   statement.seen = seen_in(replaced, own_.identity());
-  const value_ptr entry = drafts_.emplace_back(draft_entry(domain_, own_.identity(), statement)).entry;
+  const value_ptr entry = drafts_.emplace_back(draft_entry(domain_, own_.identity(), statement, table_.memory())).entry;
   table_.add(entry, now);
   add_update(entry, {});
 }
@@ -299,7 +313,7 @@ void shared_values::silence(const std::set<identity>& authors, bool adopts, time
   for (const auto& author : authors) {
     dormant_[author] = table_.take_out(author);
     if (!adopts)
-      for (const auto& e : dormant_[author]) fading_[std::string{e->key}].push_back(e);
+      for (const auto& e : dormant_[author]) fading_[std::pmr::string{e->key}].push_back(e);
   }
 }
 
@@ -384,6 +398,7 @@ void shared_values::tick(time_ms now) {
 }
 
 std::optional<time_ms> shared_values::next_timer() const {
+  if (has_unreported_changes()) return 0;
   time_ms at = pull_ ? pull_->asks_again_at() : UINT64_MAX;
   if (!fading_.empty() && !pull_) at = std::min(at, fades_at_);
   if (!unchecked_.empty() && !pull_) at = std::min(at, checks_at_);

@@ -59,9 +59,9 @@ expected<byte_view> unwrap_entry(byte_view wire, batch_proof& proof) {
 }
 
 /// Sets all fields of `e` but its id, and returns the entry within `e.wire` that ends with the signature.
-expected<byte_view> parse_entry(bytes wire, value_entry& e) {
-  e.wire = shared_bytes{std::move(wire)};
-  auto inner = e.wire.view();
+expected<byte_view> parse_entry(byte_view wire, value_entry& e) {
+  e.wire.assign(wire.begin(), wire.end());
+  byte_view inner = e.wire;
   const bool is_shared = !inner.empty() && inner.front() == shared_entry_head;
   if (batch_proof proof; is_shared) {
     HANSE_TRY(inner, unwrap_entry(inner, proof));
@@ -80,13 +80,13 @@ expected<byte_view> parse_entry(bytes wire, value_entry& e) {
   return inner;
 }
 
-void set_own_wire(value_entry& e, bytes wire) {
-  const bool is_sound = parse_entry(std::move(wire), e).has_value();
+void set_own_wire(value_entry& e, byte_view wire) {
+  const bool is_sound = parse_entry(wire, e).has_value();
   assert_that(is_sound, "a node writes only entries that it can read");
 }
 
 bytes with_signature(const value_entry& draft, const signature_bytes& signature) {
-  auto wire = to_bytes(draft.wire.view());
+  auto wire = to_bytes(draft.wire);
   std::ranges::copy(signature, wire.end() - signature_size);
   return wire;
 }
@@ -98,6 +98,10 @@ void sign_alone(const key_pair& author, const value_draft& draft) {
 /// The signature is the last field, and covers everything before its bytes.
 digest statement_hash(const identity& domain, byte_view wire) {
   return blake2b_256({as_byte_view("hanse-value-v1"), domain.wire(), wire.first(wire.size() - signature_size)});
+}
+
+std::shared_ptr<value_entry> make_entry_in(std::pmr::memory_resource* memory) {
+  return std::allocate_shared<value_entry>(std::pmr::polymorphic_allocator<>{memory}, memory);
 }
 
 std::uint64_t short_name(const identity& author) {
@@ -133,13 +137,14 @@ bool value_entry::replaces(const value_entry& other) const {
   return has_seen(other.as_seen()) || (other.original && other.original != original && has_seen(*other.original));
 }
 
-value_draft draft_entry(const identity& domain, const identity& author, const value_statement& statement) {
+value_draft draft_entry(const identity& domain, const identity& author, const value_statement& statement,
+                        std::pmr::memory_resource* memory) {
   bytes wire;
   const signature_bytes blank{};
   entry_fields(statement, author, blank, statement.key,
                [&wire](const auto&... fields) { wire = encode_array(fields...); });
-  value_draft draft{std::make_shared<value_entry>(), statement_hash(domain, wire)};
-  set_own_wire(*draft.entry, std::move(wire));
+  value_draft draft{make_entry_in(memory), statement_hash(domain, wire)};
+  set_own_wire(*draft.entry, wire);
   draft.entry->id = shortened(draft.hash);
   draft.entry->signature = entry_signature::missing;
   return draft;
@@ -166,16 +171,16 @@ value_ptr sign_entry(const identity& domain, const key_pair& author, const value
   return draft.entry;
 }
 
-expected<value_ptr> read_entry(const identity& domain, byte_view wire) {
+expected<value_ptr> read_entry(const identity& domain, byte_view wire, std::pmr::memory_resource* memory) {
   if (wire.size() > value_entry_size_max) return error{errc::too_long, "an entry of a value"};
-  auto e = std::make_shared<value_entry>();
-  HANSE_TRY(const auto inner, parse_entry(to_bytes(wire), *e));
+  auto e = make_entry_in(memory);
+  HANSE_TRY(const auto inner, parse_entry(wire, *e));
   e->id = shortened(statement_hash(domain, inner));
   return value_ptr{std::move(e)};
 }
 
 bool entry_verifier::accepts(const value_entry& entry) {
-  const auto wire = entry.wire.view();
+  const byte_view wire = entry.wire;
   batch_proof proof;
   if (entry.signature != entry_signature::shared) {
     std::ranges::copy(wire.last(signature_size), proof.signature.begin());
@@ -194,14 +199,14 @@ bool entry_verifier::accepts(const value_entry& entry) {
   return true;
 }
 
-std::vector<seen_entry> seen_in(const value_list& entries, const identity& author) {
+seen_list seen_in(const value_list& entries, const identity& author) {
   std::vector<seen_entry> all;
   for (const auto& e : entries) {
     all.push_back(e->as_seen());
     all.insert(all.end(), e->seen.begin(), e->seen.end());
   }
   std::sort(all.begin(), all.end(), std::greater<>{});
-  std::vector<seen_entry> newest;
+  seen_list newest;
   for (const auto& s : all) {
     const bool is_listed = std::any_of(newest.begin(), newest.end(), [&s](auto n) { return n.author == s.author; });
     if (!is_listed && s.author != short_name(author) && newest.size() < value_authors_max) newest.push_back(s);

@@ -49,7 +49,7 @@ private:
       if (is_early(*e, ask_.now))
         early_.push_back(e);
       else
-        answer_.entries.push_back(e->wire.view());
+        answer_.entries.push_back(e->wire);
     }
   }
 

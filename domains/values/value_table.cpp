@@ -51,7 +51,7 @@ std::array<value_range, 16> value_range::parts() const {
 
 value_table::position value_table::position_of(std::string_view key) const {
   const auto hash = blake2b_256({as_byte_view("hanse-value-place-v1"), domain_.wire(), as_byte_view(key)});
-  return {leading_number(hash.view()), std::string{key}};
+  return {leading_number(hash.view()), std::pmr::string{key}};
 }
 
 /// The place comes first, so that a newcomer writes its rows in their order.
@@ -67,7 +67,7 @@ std::vector<key_value_write> value_table::take_writes() {
   std::vector<key_value_write> all;
   for (auto& [row, entry] : std::exchange(writes_, {})) {
     assert(!entry || entry->signature != entry_signature::missing);
-    all.push_back({std::move(row), entry ? std::optional{to_bytes(entry->wire.view())} : std::nullopt});
+    all.push_back({std::move(row), entry ? std::optional{to_bytes(entry->wire)} : std::nullopt});
   }
   return all;
 }

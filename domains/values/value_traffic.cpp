@@ -118,7 +118,7 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
   const bool trusts = is_vouched && wires.size() > value_leaf_entries;
   intake got;
   for (const auto wire : wires) {
-    HANSE_TRY(const auto entry, read_entry(domain_, wire));
+    HANSE_TRY(const auto entry, read_entry(domain_, wire, table_.memory()));
     const auto& author = entry->author;
     if (!table_.authors().contains(author) && !map_.accepts_entries_of(author)) {
       const bool is_known = map_.is_member(author) || map_.was_member(author);
@@ -196,7 +196,7 @@ void shared_values::send_updates(time_ms now) {
     values_update update;
     for (const auto& item : items)
       if (is_own(item) || (is_neighbour && item.from != to && item.entry->author != to))
-        update.entries.push_back(item.entry->wire.view());
+        update.entries.push_back(item.entry->wire);
     if (is_too_much)
       compare(to);
     else if (!update.entries.empty() && map_.is_member(to))

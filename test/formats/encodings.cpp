@@ -211,18 +211,18 @@ void add_topics(collection& out) {
 
   const internal::seen_entry seen{1000 * now_ms, 5};
   const auto entry = internal::sign_entry(id(4), key(1), {"key", seen.stamp + 1, {seen}, as_byte_view("value"), seen});
-  out.add("value_entry/sample", to_bytes(entry->wire.view()));
+  out.add("value_entry/sample", to_bytes(entry->wire));
   const std::vector drafts{internal::draft_entry(id(4), id(1), {"key", seen.stamp}),
                            internal::draft_entry(id(4), id(1), {"other", seen.stamp})};
   seeded_random salts{1};
   internal::sign_drafts(key(1), drafts, salts);
-  out.add("value_entry/shared", to_bytes(drafts.front().entry->wire.view()));
+  out.add("value_entry/shared", to_bytes(drafts.front().entry->wire));
   const internal::value_range range{0xab00'0000'0000'0000, 2};
   const std::pair<const char*, internal::value_message> of_values[] = {
       {"summary", internal::values_summary{entry->id, now_ms, true, false}},
       {"ask", internal::values_ask{7, now_ms, 65'536, {{range, true, {entry->id}}}}},
-      {"answer", internal::values_answer{7, {entry->wire.view()}, {{range, entry->id}}, 1}},
-      {"news", internal::values_update{{entry->wire.view()}}}};
+      {"answer", internal::values_answer{7, {byte_view{entry->wire}}, {{range, entry->id}}, 1}},
+      {"news", internal::values_update{{byte_view{entry->wire}}}}};
   for (const auto& [name, message] : of_values) out.add(std::string{"value_message/"} + name, encode(message));
 
   topic_advert advert;

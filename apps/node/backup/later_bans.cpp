@@ -55,6 +55,8 @@ expected<std::vector<record>> read_bans(const fs::path& place, const fs::path& b
               for (const auto& r : batch) {
                 if (r.table == known_nodes_table) known_nodes.push_back(r);
                 if (r.table == domain_key_table || r.table == expelled_table) of_expulsions.push_back(r);
+                if (const auto domain = r.table == domain_key_table ? identity::decode(r.key) : errc::not_found)
+                  of_expulsions.push_back({r.table, restored_keys_row(*domain), {std::byte{1}}});
                 if (r.table != advert_table || r.key.size() <= identity::size_bytes || r.value.size() != 1) continue;
                 HANSE_TRY(const auto id, identity::decode(byte_view{r.key}.last(identity::size_bytes)));
                 HANSE_TRY(const auto ban, record_of_ban(id));

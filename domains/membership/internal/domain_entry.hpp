@@ -36,6 +36,10 @@ struct domain_node::entry {
   std::set<identity> key_holders;        ///< the members that have confirmed the newest key
   std::optional<time_ms> shares_keys_at; ///< when the keys are next stored and sent
   std::optional<time_ms> rotates_at;     ///< set while the newest key is older than an expulsion
+  bool has_first_key = false;            ///< at the start, no key of the domain had ever been replaced here
+  bool was_restored = false;             ///< from a backup, but with later keys
+  bool completes_expulsions = false;     ///< as soon as this node may write
+  std::size_t expelled_count = 0;        ///< at the last look
   std::unique_ptr<membership_protocol> membership;
   std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
   bytes roster;                            ///< for the overlay, whenever it starts

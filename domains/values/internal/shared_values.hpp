@@ -98,8 +98,9 @@ public:
   void tick(time_ms now);
   std::optional<time_ms> next_timer() const;
 
-  /// Appends the rows to write, the messages to send, and the values that have changed.
+  /// Appends the rows to write, the messages to send, and some of the values that have changed.
   void flush(time_ms now, membership_effects& out);
+  bool has_unreported_changes() const noexcept { return is_started_ && !before_.empty(); }
 
   /// Takes entries from a file. Errors: those of read_entry, `bad_signature`.
   expected<news_count> take_from_file(const std::vector<byte_view>& wires, time_ms now);
@@ -163,10 +164,11 @@ private:
   value_list restored_;
   std::map<identity, value_list> dormant_; ///< entries that count again if their author regains its right
   /// Dormant entries that still show, while the entries that take their place may be on their way.
-  std::map<std::string, value_list, std::less<>> fading_;
+  std::pmr::map<std::pmr::string, value_list, std::less<>> fading_{table_.memory()};
   time_ms fades_at_ = 0, sweeps_at_ = 0, checks_at_ = 0, doubted_ms_ = 0;
   value_list unchecked_; ///< taken on an introducer's word, until their signatures are verified
-  std::map<std::string, std::optional<bytes>, std::less<>> before_; ///< keys that may have changed since `flush`
+  /// Keys that may have changed since they were reported, with the hash of the value that they had then.
+  std::pmr::map<std::pmr::string, std::optional<short_hash>, std::less<>> before_{table_.memory()};
   time_ms since_ms_ = no_values;
   time_ms founded_ms_ = no_values; ///< as in the map
   bool awaits_older_ = false;      ///< the blocks of an older instance have arrived, and its values may follow

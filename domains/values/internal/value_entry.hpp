@@ -8,6 +8,7 @@
 #include "hanse/domains/membership/map_op.hpp"
 
 #include <memory>
+#include <memory_resource>
 #include <set>
 
 namespace hanse::internal {
@@ -46,11 +47,13 @@ struct seen_entry {
   friend auto operator<=>(const seen_entry&, const seen_entry&) = default;
 };
 
+using seen_list = std::pmr::vector<seen_entry>;
+
 /// What an author signs.
 struct value_statement {
   std::string_view key;
   value_stamp stamp = 0;
-  std::vector<seen_entry> seen = {};   ///< the newest of each other author, descending, and all before `stamp`
+  seen_list seen = {};                 ///< the newest of each other author, descending, and all before `stamp`
   std::optional<byte_view> value = {}; ///< none: the key is erased
   /// The entry whose value this one repeats for another author. What has replaced that entry replaces this one, too.
   std::optional<seen_entry> original = {};
@@ -64,7 +67,12 @@ enum class entry_signature : std::uint8_t {
 
 /// A statement with its signature. Its views point into `wire`.
 struct value_entry : value_statement {
-  shared_bytes wire;
+  explicit value_entry(std::pmr::memory_resource* memory)
+      : value_statement{.key = {}, .seen = seen_list{memory}}, wire(memory) {}
+  value_entry(const value_entry&) = delete;
+  value_entry& operator=(const value_entry&) = delete;
+
+  std::pmr::vector<std::byte> wire;
   identity author;
   short_hash id = {};   ///< does not depend on the signature
   std::size_t size = 0; ///< of `wire`, without the proof of a shared signature
@@ -81,7 +89,7 @@ struct value_entry : value_statement {
 };
 
 using value_ptr = std::shared_ptr<const value_entry>;
-using value_list = std::vector<value_ptr>;
+using value_list = std::pmr::vector<value_ptr>;
 
 /// An entry that already counts at its author, and still waits for its signature.
 struct value_draft {
@@ -90,7 +98,8 @@ struct value_draft {
 };
 
 /// Precondition: the statement is within the limits that `read_entry` checks.
-value_draft draft_entry(const identity& domain, const identity& author, const value_statement& statement);
+value_draft draft_entry(const identity& domain, const identity& author, const value_statement& statement,
+                        std::pmr::memory_resource* memory = std::pmr::get_default_resource());
 
 /// Gives 1 to `value_batch_max` drafts one signature. This moves their keys and values, so views of them end.
 void sign_drafts(const key_pair& author, std::span<const value_draft> drafts, random_source& random);
@@ -99,7 +108,8 @@ void sign_drafts(const key_pair& author, std::span<const value_draft> drafts, ra
 value_ptr sign_entry(const identity& domain, const key_pair& author, const value_statement& statement);
 
 /// Does not verify the signature. Errors: those of msgpack_reader, `bad_value`.
-expected<value_ptr> read_entry(const identity& domain, byte_view wire);
+expected<value_ptr> read_entry(const identity& domain, byte_view wire,
+                               std::pmr::memory_resource* memory = std::pmr::get_default_resource());
 
 /// Verifies the entries of a domain. It verifies a shared signature once, and from then on only the entries' proofs.
 class entry_verifier {
@@ -114,7 +124,7 @@ private:
 };
 
 /// Returns what a new entry of `author` has seen if it replaces all of `entries`.
-std::vector<seen_entry> seen_in(const value_list& entries, const identity& author);
+seen_list seen_in(const value_list& entries, const identity& author);
 
 /// Whether another one of `entries` replaces `entry`.
 bool is_replaced(const value_entry& entry, const value_list& entries);

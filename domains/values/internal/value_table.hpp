@@ -35,8 +35,11 @@ struct value_range {
 class value_table {
 public:
   /// `clock_lead_ms` returns by how much the clock may be ahead. Replaced entries stay for that much longer.
-  explicit value_table(const identity& domain, std::function<time_ms()> clock_lead_ms = {})
-      : domain_(domain), clock_lead_ms_(std::move(clock_lead_ms)) {}
+  explicit value_table(const identity& domain, std::function<time_ms()> clock_lead_ms = {},
+                       std::pmr::memory_resource* memory = std::pmr::get_default_resource())
+      : domain_(domain), clock_lead_ms_(std::move(clock_lead_ms)), slots_(memory) {}
+
+  std::pmr::memory_resource* memory() const noexcept { return slots_.get_allocator().resource(); }
 
   /// Called before the entries of a key change.
   std::function<void(std::string_view key)> on_change = [](std::string_view) {};
@@ -79,7 +82,7 @@ public:
   void erase_row(const value_entry& entry) { writes_.emplace_back(row_of(position_of(entry.key), entry), nullptr); }
 
 private:
-  using position = std::pair<std::uint64_t, std::string>;
+  using position = std::pair<std::uint64_t, std::pmr::string>;
 
   time_ms expiry_time(time_ms now) const;
   position position_of(std::string_view key) const;
@@ -88,7 +91,7 @@ private:
 
   identity domain_;
   std::function<time_ms()> clock_lead_ms_;
-  std::map<position, value_list> slots_;
+  std::pmr::map<position, value_list> slots_;
   std::map<identity, std::size_t> authors_;
   mutable std::map<value_range, short_hash> hashes_; ///< of the ranges that have not changed since they were hashed
   std::vector<std::pair<bytes, value_ptr>> writes_;  ///< null erases the row

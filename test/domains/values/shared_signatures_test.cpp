@@ -79,10 +79,10 @@ TEST_CASE("an entry with a shared signature is refused if any of its bytes has c
     drafts.push_back(internal::draft_entry(id(1), id(12), {.key = name, .stamp = 1, .value = as_byte_view("value")}));
   internal::sign_drafts(key(12), drafts, random);
   internal::entry_verifier verifier{id(1)};
-  for (const auto& draft : drafts) CHECK(verifier.accepts(**internal::read_entry(id(1), draft.entry->wire.view())));
+  for (const auto& draft : drafts) CHECK(verifier.accepts(**internal::read_entry(id(1), draft.entry->wire)));
   CHECK(!internal::entry_verifier{id(2)}.accepts(*drafts[0].entry));
   for (std::size_t at = 0; at < drafts[0].entry->wire.size(); ++at) {
-    auto wire = to_bytes(drafts[0].entry->wire.view());
+    auto wire = to_bytes(drafts[0].entry->wire);
     wire[at] ^= std::byte{2};
     const auto changed = internal::read_entry(id(1), wire);
     CHECK_MESSAGE(!(changed && verifier.accepts(**changed)), "byte ", at);

@@ -57,7 +57,7 @@ struct club : domain_world {
 };
 
 bytes forged(const internal::value_ptr& entry) {
-  auto wire = to_bytes(entry->wire.view());
+  auto wire = to_bytes(entry->wire);
   wire.back() ^= std::byte{1};
   return wire;
 }
@@ -69,13 +69,13 @@ TEST_CASE("an entry counts only with the signature of a member that may write") 
   REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.promote(id(1), id(13), 200, c.now, out); }));
   const auto of_reader = c.entry(13, "k", "reader", c.now), of_stranger = c.entry(99, "k", "stranger", c.now);
   const auto elsewhere = sign_entry(id(2), key(12), {.key = "k", .stamp = 1, .value = as_byte_view("elsewhere")});
-  CHECK(c.tell(13, 11, internal::values_update{{of_reader->wire.view(), of_stranger->wire.view()}}));
-  CHECK(c.tell(13, 11, internal::values_update{{elsewhere->wire.view()}}).code() == errc::bad_signature);
+  CHECK(c.tell(13, 11, internal::values_update{{of_reader->wire, of_stranger->wire}}));
+  CHECK(c.tell(13, 11, internal::values_update{{elsewhere->wire}}).code() == errc::bad_signature);
   const auto good = c.entry(12, "k", "good", c.now);
   CHECK(c.tell(13, 11, internal::values_update{{forged(good)}}).code() == errc::bad_signature);
-  CHECK(c.tell(99, 11, internal::values_update{{good->wire.view()}}).code() == errc::permission_denied);
+  CHECK(c.tell(99, 11, internal::values_update{{good->wire}}).code() == errc::permission_denied);
   CHECK(c.get(11, "k") == "none");
-  CHECK(c.tell(13, 11, internal::values_update{{good->wire.view()}}));
+  CHECK(c.tell(13, 11, internal::values_update{{good->wire}}));
   CHECK(c.get(11, "k") == "good");
 }
 
@@ -141,7 +141,7 @@ TEST_CASE("after all clocks were set back, members overwrite values, and a newco
   for (const std::uint64_t n : {11U, 12U, 13U}) // each has taken the entry while its clock was a day ahead
     REQUIRE(c.with(n, [&](domain_node& m, domain_effects& out) {
       const auto entry = c.entry(12, "k", "before", ahead);
-      const auto body = encode(lattice_body{id(1), encode(internal::values_update{{entry->wire.view()}})});
+      const auto body = encode(lattice_body{id(1), encode(internal::values_update{{entry->wire}})});
       auto taken = m.receive(id(n == 11 ? 12 : 11), domain_channel::domain, {}, body, ahead, out);
       std::erase_if(out, [](const auto& effect) { return !std::holds_alternative<domain_write>(effect); });
       return taken;
@@ -261,8 +261,7 @@ TEST_CASE("a member whose share is full can overwrite, and gets room when others
   for (const auto* name : {"1", "2"}) REQUIRE(c.erase(11, name));
   CHECK(c.set(12, "in their place", page));
   for (int i = 0; i < 300; ++i) // others refuse what it sends beyond its share
-    REQUIRE(
-        c.tell(12, 11, internal::values_update{{c.entry(12, "beyond" + std::to_string(i), page, c.now)->wire.view()}}));
+    REQUIRE(c.tell(12, 11, internal::values_update{{c.entry(12, "beyond" + std::to_string(i), page, c.now)->wire}}));
   CHECK(c.get(11, "beyond299") == "none");
   c.unlink(c.node(11), c.node(12));
   c.now += day_ms;
@@ -321,7 +320,7 @@ TEST_CASE("what a member writes in a predecessor reaches the successor without i
   REQUIRE(c.report(11, id(2)).predecessors == std::vector{id(1)});
   REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.expel(id(2), id(13), c.now, out); }));
   const auto late = c.entry(12, "late", "yes", c.now), barred = c.entry(13, "barred", "yes", c.now);
-  REQUIRE(c.tell(12, 11, internal::values_update{{late->wire.view(), barred->wire.view()}}));
+  REQUIRE(c.tell(12, 11, internal::values_update{{late->wire, barred->wire}}));
   c.run(15'000);
   CHECK(c.machine(11).membership(id(2))->value_of("late") == to_bytes("yes"));
   CHECK_FALSE(c.machine(11).membership(id(2))->value_of("barred"));
