@@ -12,14 +12,14 @@ void disk_backlog::remove(std::size_t size) {
 
 void disk_backlog::await_capacity(std::uint64_t last_commit_us, std::function<void()> wake) {
   {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     waiting_.emplace(last_commit_us, std::move(wake));
   }
   wake_if_free();
 }
 
 void disk_backlog::wake_if_free() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   if (is_full()) return;
   const auto woken = std::exchange(waiting_, {});
   guard.unlock();

@@ -65,6 +65,7 @@ expected<unit> durable_engine::load(const node_core& core, std::uint64_t quota_b
     const input machine{*self};
     if (content.match_elements<std::vector<answer>>())
       return machine->settle(std::move(content.get_mutable_as<std::vector<answer>>(0)));
+    machine.assume(self->mutex_);
     self->tick_ms_ = UINT64_MAX;
     machine->tick();
   });
@@ -86,6 +87,7 @@ expected<unit> durable_engine::load(const node_core& core, std::uint64_t quota_b
   config.is_banned = [this](const identity& sender, std::span<const identity> hosts) {
     return services->bans.covers(sender, hosts);
   };
+  const internal::mutex_lock guard{mutex_};
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services->random(), services->now_us());
   const auto loaded = machine_->load();
@@ -129,6 +131,7 @@ durable_engine::input::~input() {
 
 bool durable_engine::input::has_effects() {
   auto& e = engine_;
+  assume(e.mutex_);
   if (e.effects_.empty() && e.machine_->has_committed() && std::exchange(e.is_awaited_, false) && e.wake_)
     e.effects_.emplace_back(e.wake_);
   return !e.effects_.empty();
@@ -155,7 +158,7 @@ void durable_engine::publish(const internal::resharding_record& record) const {
                       std::vector<bytes>{internal::sign_resharding_record(record, key).wire});
 }
 
-/// Keeps turns from beginning until a restored node has heard from a peer. Precondition: the mutex is locked.
+/// Keeps turns from beginning until a restored node has heard from a peer.
 void durable_engine::mind_restore() {
   const bool is_unheard = services->is_unheard;
   machine_->set_node_unheard(is_unheard);
@@ -163,7 +166,7 @@ void durable_engine::mind_restore() {
     machine_->count_restores_of_node(services->incarnation().restores);
 }
 
-/// Keeps turns from beginning until the node's disk has caught up. Precondition: the mutex is locked.
+/// Keeps turns from beginning until the node's disk has caught up.
 void durable_engine::mind_backlog() {
   if (awaits_backlog_ || !backlog_->is_full()) return;
   awaits_backlog_ = true;
@@ -172,6 +175,7 @@ void durable_engine::mind_backlog() {
     backlog_->await_capacity(last_commit_us_, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) {
         const input machine{*self};
+        machine.assume(self->mutex_);
         self->awaits_backlog_ = false;
         machine->set_disk_behind(false);
         machine->tick();
@@ -180,7 +184,6 @@ void durable_engine::mind_backlog() {
   });
 }
 
-/// Precondition: the mutex is locked.
 void durable_engine::plan_tick() {
   const auto due = machine_->next_timer();
   const bool is_over = machine_->is_closed() && tick_ms_ != UINT64_MAX;
@@ -267,12 +270,13 @@ void durable_engine::leave_router(const error& why) const {
 void durable_engine::describe(engine_entry& entry) {
   if (const auto core = core_.lock()) internal::describe_copy(*core, entry);
   const input machine{*this};
+  machine.assume(mutex_);
   gateway_ = caf::weak_actor_ptr{entry.gateway.as<caf::strong_actor_ptr>().get()};
   machine->describe(entry);
   entry.has_cause = [weak = weak_from_this()](const internal::lasting_cause& cause) {
     const auto self = weak.lock();
     if (!self) return true;
-    const std::lock_guard guard{self->mutex_};
+    const internal::mutex_lock guard{self->mutex_};
     return self->machine_->causes().has_come(cause, self->services->now_ms());
   };
   entry.on_unnamed_causes = [weak = weak_from_this()](const std::vector<internal::lasting_cause>& unnamed) {
@@ -288,17 +292,17 @@ void durable_engine::describe(engine_entry& entry) {
 }
 
 void durable_engine::on_wake(std::function<void()> wake) {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   wake_ = std::move(wake);
 }
 
 caf::strong_actor_ptr durable_engine::gateway() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   return gateway_.lock();
 }
 
 durable_engine::status durable_engine::state() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   const auto& m = *machine_;
   return {m.may_work(),  m.has_committed() && !is_performing_,
           m.is_closed(), m.is_hopeless(),
@@ -307,23 +311,23 @@ durable_engine::status durable_engine::state() {
 }
 
 bool durable_engine::await_idle() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   is_awaited_ = !machine_->has_committed() || is_performing_;
   return !is_awaited_;
 }
 
 std::uint64_t durable_engine::next_arrival() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   return machine_->next_arrival();
 }
 
 void durable_engine::set_state_readers(std::vector<state_reader> readers) {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   state_readers_ = std::move(readers);
 }
 
 std::vector<durable_engine::state_reader> durable_engine::state_readers() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   return state_readers_;
 }
 

@@ -11,7 +11,7 @@
 namespace hanse::internal {
 
 expected<std::weak_ptr<record_store>> durable_engines::disk() {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (!has_disk_ && !memory_) {
     HANSE_TRY(auto opened, database::open(":memory:"));
     disk_ = memory_ = std::make_shared<database>(std::move(opened));
@@ -21,8 +21,8 @@ expected<std::weak_ptr<record_store>> durable_engines::disk() {
 
 expected<unit> durable_engines::write_to_memory(const std::vector<record>& records) {
   if (has_disk_) return ok();
-  HANSE_CHECK(disk());
-  return memory_->write(records);
+  HANSE_TRY(const auto in_memory, disk());
+  return in_memory.lock()->write(records);
 }
 
 void durable_engines::write(const node_core& core, std::vector<record> records,
@@ -41,13 +41,13 @@ expected<unit> durable_engines::write_and_wait(const node_core& core, std::vecto
 }
 
 void durable_engines::add(const identity& id, const std::shared_ptr<durable_engine>& engine) {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   if (std::has_single_bit(engines_.size())) std::erase_if(engines_, [](const auto& e) { return e.second.expired(); });
   engines_[id] = engine;
 }
 
 std::shared_ptr<durable_engine> durable_engines::find(const identity& id) const {
-  const std::lock_guard guard{mutex_};
+  const mutex_lock guard{mutex_};
   const auto known = engines_.find(id);
   return known == engines_.end() ? nullptr : known->second.lock();
 }
@@ -58,7 +58,7 @@ bool durable_engines::is_open(const identity& id) const {
 }
 
 void durable_engines::close_all() {
-  std::unique_lock guard{mutex_};
+  mutex_lock guard{mutex_};
   const auto all = engines_;
   guard.unlock();
   for (const auto& [id, engine] : all)

@@ -2,6 +2,7 @@
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 
 #include "hanse/actors/base/internal/sinks.hpp"
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -87,7 +88,7 @@ public:
 private:
   /// Returns true for the first event since the last gaps.
   bool note_dropped(const topic_delivery& e) {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     const bool is_first = gaps_.empty();
     const chain_key chain{e.publisher, e.epoch};
     auto& runs = gaps_[chain];
@@ -98,7 +99,7 @@ private:
   }
 
   void queue_gaps() {
-    std::unique_lock guard{mutex_};
+    mutex_lock guard{mutex_};
     const auto gaps = std::exchange(gaps_, {});
     guard.unlock();
     const auto engine = engine_.lock();
@@ -113,8 +114,8 @@ private:
 
   const std::weak_ptr<durable_engine> engine_;
   const services_ptr services_;
-  std::mutex mutex_; ///< guards `gaps_`
-  std::map<chain_key, std::vector<topic_gap>> gaps_;
+  checked_mutex mutex_;
+  std::map<chain_key, std::vector<topic_gap>> gaps_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace

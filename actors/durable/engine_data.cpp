@@ -9,8 +9,8 @@
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/protocols/routing/idempotency_table.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse {

@@ -1,5 +1,5 @@
-// See internal/holdings.hpp.
-#include "hanse/actors/durable/internal/holdings.hpp"
+// Who holds how much of a node's tables, queues and disks, and how an operator frees that capacity.
+#include "hanse/actors/operation.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
@@ -7,7 +7,9 @@
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
-namespace hanse::internal {
+namespace hanse::operate {
+
+using namespace internal;
 namespace {
 
 /// Reads the disk, so that engines count that do not run.
@@ -61,4 +63,4 @@ expected<unit> drop_holdings(node& n, const identity& holder) {
   return core.durable->write_and_wait(core, {});
 }
 
-} // namespace hanse::internal
+} // namespace hanse::operate

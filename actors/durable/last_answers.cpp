@@ -1,5 +1,5 @@
-// See internal/last_answers.hpp.
-#include "hanse/actors/durable/internal/last_answers.hpp"
+// Ends an engine whose data is about to be erased, so that no caller waits for it in vain.
+#include "hanse/actors/operation.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/post_queue.hpp"
@@ -11,7 +11,9 @@
 #include "hanse/protocols/turn/internal/child_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
 
-namespace hanse::internal {
+namespace hanse::operate {
+
+using namespace internal;
 namespace {
 
 bool router_hosts(const node_core& core, const identity& engine) {
@@ -65,4 +67,4 @@ std::optional<key_pair> key_of_child(node& n, const identity& parent, const iden
   return row ? row->key : std::nullopt;
 }
 
-} // namespace hanse::internal
+} // namespace hanse::operate

@@ -1,4 +1,5 @@
 // See turn_actor.hpp.
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/durable.hpp"
@@ -31,7 +32,7 @@ public:
     const bool is_urgent = what->mid.is_urgent_message();
     const auto arrival = is_urgent ? 0 : engine_->next_arrival();
     {
-      const std::lock_guard guard{mutex_};
+      const mutex_lock guard{mutex_};
       if (has_ended_) return false;
       const auto is_normal = [](const mailbox_item& l) { return l.arrival != 0; };
       letters_.insert(is_urgent ? std::ranges::find_if(letters_, is_normal) : letters_.end(),
@@ -57,7 +58,7 @@ public:
         if (const auto alive = weak.lock()) wake(nullptr);
       });
     {
-      const std::lock_guard guard{mutex_};
+      const mutex_lock guard{mutex_};
       is_woken_ = false;
     }
     const auto limit = std::min(turns_max, turns_per_run_max);
@@ -70,7 +71,7 @@ public:
     if (const auto state = engine_->state(); !is_ending_ && (state.is_closed || state.is_ending)) end({});
     // The router removes an engine that has ended, so its last answers must have left by then.
     if (is_ending_ && (engine_->state().is_closed || engine_->await_idle())) return finalize(host);
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     is_scheduled_ = is_woken_ || (turns == limit && !is_ending_);
     return is_scheduled_ ? caf::resumable::resume_later : caf::resumable::awaiting_message;
   }
@@ -99,13 +100,13 @@ private:
   }
 
   void put_first(caf::mailbox_element_ptr what) {
-    const std::lock_guard guard{mutex_};
+    const mutex_lock guard{mutex_};
     letters_.push_front({std::move(what), 0});
   }
 
   void wake(compat::host_type* host) {
     {
-      const std::lock_guard guard{mutex_};
+      const mutex_lock guard{mutex_};
       is_woken_ = true;
       if (std::exchange(is_scheduled_, true)) return;
     }
@@ -122,7 +123,7 @@ private:
     }
     is_held_ = is_held_ && message_hold::is_on(actor_);
     if (is_held_) return take_passing_letter();
-    std::unique_lock guard{mutex_};
+    mutex_lock guard{mutex_};
     const auto before = letters_.empty() ? UINT64_MAX : letters_.front().arrival;
     guard.unlock();
     if (auto in = driver_.awaits_response() ? std::nullopt : engine_->machine()->begin_next(before)) {
@@ -144,7 +145,7 @@ private:
   /// While the engine waits for a domain, its messages, timers and events keep their places.
   bool take_passing_letter() {
     const auto passes = [](const mailbox_item& l) { return message_hold::lets_pass(*l.element); };
-    std::unique_lock guard{mutex_};
+    mutex_lock guard{mutex_};
     const bool has_letter = std::ranges::any_of(letters_, passes);
     guard.unlock();
     if (!has_letter || !engine_->machine()->begin()) return false;
@@ -278,7 +279,7 @@ private:
       driver_.finalize(reason_);           // it may have quit with another reason in the turn that was undone
     }
     object_handlers.clear();
-    std::unique_lock guard{mutex_};
+    mutex_lock guard{mutex_};
     has_ended_ = true;
     auto unread = std::exchange(letters_, {});
     guard.unlock();
@@ -300,10 +301,11 @@ private:
   bool is_launched_ = false, is_initialized_ = false, is_ending_ = false, is_taking_from_gateway_ = false;
   bool has_skipped_ = false, is_request_kept_ = false, is_refused_ = false; ///< in this turn
 
-  std::mutex mutex_; ///< guards the members below
-  std::deque<mailbox_item> letters_;
-  bool is_scheduled_ = true; ///< at first by CAF
-  bool is_woken_ = false, has_ended_ = false;
+  checked_mutex mutex_;
+  std::deque<mailbox_item> letters_ HANSE_GUARDED_BY(mutex_);
+  bool is_scheduled_ HANSE_GUARDED_BY(mutex_) = true; ///< at first by CAF
+  bool is_woken_ HANSE_GUARDED_BY(mutex_) = false;
+  bool has_ended_ HANSE_GUARDED_BY(mutex_) = false;
 };
 
 } // namespace

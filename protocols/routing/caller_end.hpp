@@ -17,6 +17,12 @@ inline expected<unit> check_caller_with_key(bool lasts, std::string_view remedy)
                std::format("an idempotency key needs a caller that is the same after a restart; {}", remedy)};
 }
 
+/// Whether a large message may join the `waiting` bytes of a node that has `share` for them. A message of any size fits
+/// while the share is almost empty.
+inline bool fits_waiting_share(std::size_t waiting, std::size_t size, std::size_t share) {
+  return waiting < share / 8 || waiting + size <= share;
+}
+
 /// Returns the error for a message or an answer of this size whose pieces have failed with `why`.
 inline error error_of_pieces(const error& why, std::size_t size) {
   if (why != errc::unsupported_version && why != errc::unsupported_protocol) return why;

@@ -35,7 +35,7 @@ std::string joined(const std::vector<std::string>& parts, std::string_view separ
   return text;
 }
 
-std::string set_in_words(const caller_set& set, const engine_access::namer& name_of) {
+std::string entries_in_words(const caller_set& set, const engine_access::namer& name_of) {
   std::vector<std::string> parts;
   if (set.is_anybody) parts.emplace_back("anybody");
   if (set.has_added_peers) parts.emplace_back("added peers");
@@ -80,19 +80,20 @@ expected<std::shared_ptr<const engine_access>> engine_access::make(access_rules 
   return access;
 }
 
+/// The default rule of an engine that has moved lists the added peers of its earlier node.
+bool engine_access::has_ended(const caller_set& set, const identity& node) const {
+  return (is_expelled_ && is_expelled_(node)) || (set.is_default && peers_ && peers_->is_forgotten(node));
+}
+
 engine_access::entry engine_access::entry_for(const caller_set& set, const identity& source,
                                               const identity& node) const {
   const auto is_listed = [&set](const identity& id) { return id && std::ranges::binary_search(set.identities, id); };
   const auto has_member = [&](const identity& domain) {
     return domain && level_of_(domain, node) <= std::min<std::uint8_t>(set.level_max, 254);
   };
-  // The default rule of an engine that has moved lists the added peers of its earlier node.
-  const auto has_ended = [&] {
-    return (is_expelled_ && is_expelled_(node)) || (set.is_default && peers_ && peers_->is_forgotten(node));
-  };
   if (set.is_anybody) return entry::anybody;
   if (node == host_) return entry::own_node;
-  if ((is_listed(source) || is_listed(node)) && !has_ended()) return entry::listed;
+  if ((is_listed(source) || is_listed(node)) && !has_ended(set, node)) return entry::listed;
   if (set.has_added_peers && node && peers_ && peers_->is_added(node)) return entry::added_peer;
   if (set.members && !std::ranges::contains(*set.members, node)) return entry::none;
   return has_member(set.domain) || std::ranges::any_of(set.more_domains, has_member) ? entry::member : entry::none;
@@ -190,6 +191,13 @@ std::string engine_access::why_admitted(const identity& source, const identity& 
 }
 
 std::string engine_access::in_words(const namer& name_of) const {
+  const auto set_in_words = [this](caller_set set, const namer& named) {
+    std::erase_if(set.identities, [&](const identity& id) {
+      const auto host = peers_ ? peers_->host_of(id) : identity{};
+      return has_ended(set, host ? host : id);
+    });
+    return entries_in_words(set, named);
+  };
   std::vector parts{set_in_words(callers_, name_of) + (has_callers() ? "" : " (default)")};
   for (const auto& set : inherited_) parts.push_back("of these, only " + set_in_words(set, name_of));
   for (const auto& [name, set] : handler_callers_)

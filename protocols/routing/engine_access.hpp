@@ -85,6 +85,7 @@ private:
   entry entry_for(const caller_set& set, const identity& source, const identity& node) const;
 
   engine_access() = default;
+  bool has_ended(const caller_set& set, const identity& node) const; ///< whether listing that node admits it no more
   bool contains(const caller_set& set, const identity& source, const identity& node) const;
   std::vector<const caller_set*> sets() const;
 

@@ -47,6 +47,15 @@ turn_input due_input(const std::string& row) {
 
 } // namespace
 
+inbound message_of(const turn_event& event, inbound pattern) {
+  pattern.message.source = event.publisher;
+  pattern.message.destination = event.topic;
+  pattern.message.body = event.body;
+  pattern.peer = {};
+  if (event.protocol) pattern.message.protocol = *event.protocol;
+  return pattern;
+}
+
 void turn_input::read_header() {
   const auto call = read_call(in.message.body.view());
   if (!call) return;
@@ -307,12 +316,7 @@ expected<unit> turn_inputs::unsubscribe(const identity& topic) {
 expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound& pattern) {
   const auto known = subscriptions_.find(event.topic);
   if (known == subscriptions_.end()) return std::uint64_t{0};
-  turn_input input{.in = pattern, .arrival = next_arrival()};
-  input.in.message.source = event.publisher;
-  input.in.message.destination = event.topic;
-  input.in.message.body = event.body;
-  input.in.peer = {};
-  if (event.protocol) input.in.message.protocol = *event.protocol;
+  turn_input input{.in = message_of(event, pattern), .arrival = next_arrival()};
   if (event.is_causal) {
     input.cursor = cursor_row_of(event.topic, {event.publisher, event.epoch});
     const auto [last, is_first] = known->second.try_emplace(input.cursor, 0);

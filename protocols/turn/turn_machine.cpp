@@ -4,6 +4,7 @@
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/turn/internal/message_balance.hpp"
+#include "hanse/protocols/turn/internal/refused_events.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -623,8 +624,8 @@ bool turn_machine::open_with(turn_input&& input) {
   return false;
 }
 
-/// A refused event is only reported. If the engine stored it or got a gap for it, any publisher could fill the engine's
-/// quota, or the places of the messages that are set aside.
+/// Of a refused event, only its place is kept. If the engine stored it or got a gap for it, any publisher could fill
+/// the engine's quota, or the places of the messages that are set aside.
 void turn_machine::refuse_access(const error& why) {
   const auto& input = *turn_->input;
   if (!input.is_event(config_.engine)) return reject(turn_result::declined, why);
@@ -632,7 +633,17 @@ void turn_machine::refuse_access(const error& why) {
   const auto which = (input.seq != 0 ? "event " + std::to_string(input.seq) : "an event") + " in the topic " +
                      to_short_string(event.destination) + ": ";
   ready_.effects.emplace_back(turn_report{"event_refused", {why.code, which + why.detail}, false, event.source});
-  if (survives(finish_handling())) end_turn();
+  const bool may_be_retried = input.seq != 0 && why.code == errc::permission_denied;
+  if (survives(may_be_retried ? note_refused(input) : ok()) && survives(finish_handling())) end_turn();
+}
+
+expected<unit> turn_machine::note_refused(const turn_input& event) {
+  const auto& m = event.in.message;
+  HANSE_TRY(auto refused, read_refused_events(rows_, m.destination, m.source));
+  if (refused.number == 0) refused.number = header_.next_number(now_us_);
+  refused.at_ms = now();
+  refused.add({{m.source, event.epoch()}, event.seq});
+  return write_refused_events(rows_, std::move(refused));
 }
 
 /// A wrong date must not make the engine forget what it has handled, or a repetition would take effect again.
@@ -979,7 +990,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
     if (is_actor_ && !is_ending()) is_started_ = false; // until its next actor is hosted
     if (!input) ++failures_;
     reopen_keys();
-    sender_.outbox()->give_up_requests();
+    sender_.outbox()->give_up_unanswered_requests();
   }
   // A program declines a request by undoing its turn. That is its answer, as an error is that a C++ handler returns.
   // But an error that may pass asks the caller to try again, and the undone turn makes that safe.
@@ -1092,6 +1103,13 @@ void turn_machine::send_between_turns(post message) {
   flush();
 }
 
+void turn_machine::note_large_answer(const envelope& request) {
+  if (turn_)
+    turn_->large_answers.emplace_back(request.source, request.id);
+  else if (!is_closed())
+    sender_.outbox()->note_large_answer(request.source, request.id);
+}
+
 void turn_machine::refuse(const inbound& in, const error& why, std::optional<request_outcome> outcome) {
   if (in.message.kind == message_kind::ask) sender_.send(sender_.refusal_for(in.message, why, outcome));
 }
@@ -1145,6 +1163,25 @@ expected<unit> turn_machine::take_dead_letter_between_turns(std::uint64_t number
   commits_.require(now_us_);
   flush();
   return ok();
+}
+
+/// An event comes again like a skipped message, so the rule judges it once more before its turn.
+expected<unit> turn_machine::retry_refused(const turn_event& event) {
+  HANSE_CHECK(check_turn());
+  HANSE_TRY(auto refused, read_refused_events(rows_, event.topic, event.publisher));
+  const chain_mark place{{event.publisher, event.epoch}, event.seq};
+  const turn_input input{.in = message_of(event, own_message_)};
+  if (!refused.contains(place) || !access_.judge(input)) return ok();
+  HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), header_.next_number(now_us_), input.in));
+  if (state_.has_outgrown_quota()) return state_.beyond_quota("a retried event");
+  inputs_.note_skipped(0);
+  refused.remove(place);
+  return write_refused_events(rows_, std::move(refused));
+}
+
+expected<unit> turn_machine::drop_refused(const identity& topic, const identity& publisher) {
+  HANSE_CHECK(check_turn());
+  return write_refused_events(rows_, {topic, publisher});
 }
 
 // --- commits ---

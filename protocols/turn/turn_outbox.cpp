@@ -2,8 +2,8 @@
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/turn/internal/overflow_rows.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse::internal {
 namespace {
@@ -330,6 +330,11 @@ bool turn_outbox::expects_answer(const identity& caller, message_id request) con
   return open_requests_.contains({caller, request});
 }
 
+void turn_outbox::note_large_answer(const identity& caller, message_id request) {
+  if (const auto open = open_requests_.find({caller, request}); open != open_requests_.end())
+    open->second.is_under_way = true;
+}
+
 bool turn_outbox::has_durable_call(const identity& asked, const question_id& call_id) const {
   return parts_.contains({asked, call_id, role::call});
 }
@@ -425,6 +430,13 @@ expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& c
   pay_for(u, {});
   if (u.at != stage::under_way) forget_part(u);
   return true;
+}
+
+void turn_outbox::give_up_unanswered_requests() {
+  std::erase_if(open_requests_, [this](const auto& open) {
+    if (!open.second.is_under_way) wait(open.second.number, 0);
+    return !open.second.is_under_way;
+  });
 }
 
 void turn_outbox::give_up_requests() {

@@ -147,6 +147,7 @@ void turn_sender::fit_promised_answers(open_turn& turn, std::vector<const post*>
 
 void turn_sender::send_outputs(open_turn& ended, bool is_kept, const turn_cause& caused_by) {
   if (ended.input && ended.input->in.message.kind == message_kind::ask) end_request(ended, is_kept, caused_by);
+  for (const auto& [caller, request] : ended.large_answers) outbox_->note_large_answer(caller, request);
   for (auto& output : ended.outputs) {
     if (auto* p = std::get_if<post>(&output))
       send(std::move(*p), caused_by);

@@ -1,11 +1,11 @@
 // What all durable engines of a node have under way to its disk. While that is too much, none of them begins a turn.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/protocols/wire/limit.hpp"
 
 #include <atomic>
 #include <functional>
-#include <mutex>
 
 namespace hanse::internal {
 
@@ -27,8 +27,8 @@ private:
 
   const limit capacity_;
   std::atomic<std::size_t> size_{0};
-  std::mutex mutex_; ///< guards `waiting_`
-  std::multimap<std::uint64_t, std::function<void()>> waiting_;
+  checked_mutex mutex_;
+  std::multimap<std::uint64_t, std::function<void()>> waiting_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::internal

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "hanse/actors/base/internal/turn_scope.hpp"
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/durable/internal/disk_backlog.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
@@ -31,14 +32,20 @@ public:
     input& operator=(const input&) = delete;
     ~input();
 
-    internal::turn_machine* operator->() const { return engine_.machine_.get(); }
-    internal::turn_machine& operator*() const { return *engine_.machine_; }
+    internal::turn_machine* operator->() const { return &**this; }
+    internal::turn_machine& operator*() const {
+      assume(engine_.mutex_);
+      return *engine_.machine_;
+    }
+
+    /// Tells Clang that this input holds the engine's mutex.
+    void assume([[maybe_unused]] const internal::checked_mutex& mutex) const HANSE_LOCKING(assert_capability(mutex)) {}
 
   private:
     bool has_effects();
 
     durable_engine& engine_;
-    std::unique_lock<std::mutex> guard_;
+    internal::mutex_lock guard_;
   };
 
   /// Loads the marks and unsent messages of the engine `options.key`. It uses `name` and `store_quota_bytes`, too.
@@ -106,9 +113,9 @@ private:
   expected<unit> load(const node_core& core, std::uint64_t quota_bytes);
   void show_record(const advert_finder& find);
   void publish(const internal::resharding_record& record) const;
-  void mind_restore();
-  void mind_backlog();
-  void plan_tick();
+  void mind_restore() HANSE_REQUIRES(mutex_);
+  void mind_backlog() HANSE_REQUIRES(mutex_);
+  void plan_tick() HANSE_REQUIRES(mutex_);
   void perform(std::vector<turn_effect> effects);
   void write(turn_commit commit);
   void leave_router(const error& why) const;
@@ -119,17 +126,21 @@ private:
   const std::string name_;
   caf::strong_actor_ptr sink_; ///< takes ticks, and the outcomes of stored messages
 
-  std::mutex mutex_; ///< guards the members below, which the router, the store and the engine reach from their threads
-  std::unique_ptr<internal::turn_machine> machine_;
-  std::vector<turn_effect> effects_; ///< wait for the thread that performs earlier ones
-  bool is_performing_ = false, is_awaited_ = false, awaits_backlog_ = false, is_node_unheard_ = true;
-  std::atomic<time_us> last_commit_us_{0};
-  std::vector<state_reader> state_readers_;
-  caf::weak_actor_ptr gateway_;
-  std::function<void()> wake_;
-  caf::disposable tick_;
   std::shared_ptr<void> at_jumps_;
-  time_ms tick_ms_ = UINT64_MAX;
+  std::atomic<time_us> last_commit_us_{0};
+
+  internal::checked_mutex mutex_; ///< the router, the store and the engine come from their own threads
+  std::unique_ptr<internal::turn_machine> machine_ HANSE_GUARDED_BY(mutex_);
+  std::vector<turn_effect> effects_ HANSE_GUARDED_BY(mutex_); ///< wait for the thread that performs earlier ones
+  bool is_performing_ HANSE_GUARDED_BY(mutex_) = false;
+  bool is_awaited_ HANSE_GUARDED_BY(mutex_) = false;
+  bool awaits_backlog_ HANSE_GUARDED_BY(mutex_) = false;
+  bool is_node_unheard_ HANSE_GUARDED_BY(mutex_) = true;
+  std::vector<state_reader> state_readers_ HANSE_GUARDED_BY(mutex_);
+  caf::weak_actor_ptr gateway_ HANSE_GUARDED_BY(mutex_);
+  std::function<void()> wake_ HANSE_GUARDED_BY(mutex_);
+  caf::disposable tick_ HANSE_GUARDED_BY(mutex_);
+  time_ms tick_ms_ HANSE_GUARDED_BY(mutex_) = UINT64_MAX;
 };
 
 } // namespace hanse

@@ -1,6 +1,7 @@
 // The durable engines of a node, and the disk that they read. Thread-safe.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/actors/store/record_store.hpp"
 
@@ -33,11 +34,11 @@ public:
 private:
   expected<unit> write_to_memory(const std::vector<record>& records);
 
-  mutable std::mutex mutex_;
-  std::weak_ptr<record_store> disk_;
+  mutable checked_mutex mutex_;
+  std::weak_ptr<record_store> disk_ HANSE_GUARDED_BY(mutex_);
   const bool has_disk_;
-  std::shared_ptr<record_store> memory_;
-  std::map<identity, std::weak_ptr<durable_engine>> engines_;
+  std::shared_ptr<record_store> memory_ HANSE_GUARDED_BY(mutex_);
+  std::map<identity, std::weak_ptr<durable_engine>> engines_ HANSE_GUARDED_BY(mutex_);
 };
 
 inline constexpr time_ms maintenance_timeout_ms = 5000; ///< less than a command waits for its node

@@ -17,6 +17,8 @@ public:
     durable_->machine()->send(std::move(p));
   }
 
+  void note_large_answer(const envelope& request) override { durable_->machine()->note_large_answer(request); }
+
   void confirm(const stream_ref& message, errc result, compat::host_type*) override {
     durable_->machine()->set_result(message, result);
   }

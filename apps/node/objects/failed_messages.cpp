@@ -6,12 +6,14 @@
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/node/objects/refused_ranges.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/text/json/body_text.hpp"
 
+#include <format>
 #include <thread>
 
 namespace hanse::app {
@@ -132,6 +134,13 @@ expected<engine_set_aside_request::reply> list_failed_messages(node& n, const id
     by_number[m.number] = with_failed_body(dead_letter_of(m), m.body);
     by_number[m.number].source = engine;
   }
+  HANSE_TRY(const auto refused, refused_events_of(n, engine));
+  for (const auto& r : refused)
+    if (r.number > after)
+      by_number[r.number] = {
+          r.at_ms,
+          std::format("the engine's rule has refused {} events in the topic {}", r.count(), to_string(r.topic)),
+          r.publisher, engine, r.number};
   for (const auto& turn : holding) {
     by_number[turn.number] = describe_failed(turn);
     by_number[turn.number].receiver = engine;
@@ -219,6 +228,8 @@ expected<std::vector<engine_problems>> troubles_of_engines(node& n) {
     troubles.has_dead_letters = !first.empty();
     HANSE_TRY(const auto set_aside, set_aside_messages(n, e.id));
     troubles.has_skipped_events = std::ranges::any_of(set_aside, [](const auto& m) { return m.retry_number != 0; });
+    HANSE_TRY(const auto refused, refused_events_of(n, e.id));
+    for (const auto& r : refused) troubles.refused_events += r.count();
     troubles.used_bytes = e.bytes;
     if (const auto open = n.core()->durable->find(e.id)) {
       const auto machine = open->machine();

@@ -43,6 +43,7 @@ struct open_turn {
   std::size_t sent_bytes = 0;              ///< what its reliable messages count as in the outbox
   std::unique_ptr<turn_outbox> trial = {}; ///< an empty outbox that is charged for them, if they are many
   error excess = {};                       ///< why it can never commit, however long its input waits
+  std::vector<std::pair<identity, message_id>> large_answers = {}; ///< the requests that it has answered in pieces
 
   /// Whether the host has undone the turn on purpose: a handler has raised this error, or none fits the message. A lack
   /// of quota is no such error, and neither is a stored state that does not fit its type.

@@ -50,6 +50,9 @@ struct turn_input {
   input_source source = input_source::queue;
   std::uint64_t arrival = 0;
   outbox_position position = {};
+
+  /// Returns the message for the handler of an event. `pattern` is one of the engine to itself.
+  inbound message_of(const turn_event& event, inbound pattern);
   std::string name = {};   ///< the same each time that it comes; empty if it never comes again
   time_ms made_ms = 0;     ///< when it was sent, published or due
   std::string cursor = {}; ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
@@ -73,6 +76,7 @@ struct turn_input {
 
   /// Precondition: its turn is open, so that `in` is the message for the handlers of `engine`.
   bool is_event(const identity& engine) const { return !in.peer && in.message.destination != engine; }
+  std::uint64_t epoch() const { return from_sortable(cursor.substr(cursor.size() - 8)); } ///< of a causal event
 
   /// Takes from the header of `in` all that the machine needs.
   void read_header();

@@ -116,9 +116,16 @@ public:
   expected<bool> skip();
   expected<unit> on_dead_letter(byte_view body);
   expected<unit> take_dead_letter(std::uint64_t number, bool sends_again);
+
+  /// Queues an event of refused_events.hpp again, unless the rule still refuses it. Error: `table_full`.
+  expected<unit> retry_refused(const turn_event& event);
+  expected<unit> drop_refused(const identity& topic, const identity& publisher);
   void send(post message);        ///< a reliable one is part of the commit, and is repeated until it has an outcome
   void defer(turn_action action); ///< runs after the commit, in any thread
   void set_result(const stream_ref& message, errc result); ///< for the sender of a reliable one-way message
+
+  /// The answer to this request follows between turns, in pieces, even if the engine restarts before that.
+  void note_large_answer(const envelope& request);
 
   /// The turn's message fits no handler. It is set aside if it is a timer or a reliable event, or comes from a
   /// durable engine. An event that names a handler is meant for the engine, so it becomes a dead letter.
@@ -197,6 +204,7 @@ private:
   std::optional<inbound> begin_with(turn_input&& input);
   bool open_with(turn_input&& input);
   void refuse_access(const error& why);
+  expected<unit> note_refused(const turn_input& event);
   bool is_first_with_its_key();
   expected<unit> finish_handling();
   void end_turn();

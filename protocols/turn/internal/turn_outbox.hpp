@@ -100,6 +100,7 @@ public:
   /// Stores the answer that a request gets if its engine never gives one. `add` replaces it.
   void expect_answer(const envelope& request, const question_id& call_id, const turn_cause& cause, time_us now);
   bool expects_answer(const identity& caller, message_id request) const;
+  void note_large_answer(const identity& caller, message_id request); ///< see `turn_machine::note_large_answer`
 
   bool has_durable_call(const identity& asked, const question_id& call_id) const;
   bool is_failing(const identity& destination) const; ///< the last try to reach it has failed
@@ -137,7 +138,8 @@ public:
   void erase_rows(const envelope& message);
 
   /// The engine has forgotten its open requests, so their stored answers are due.
-  void give_up_requests();
+  void give_up_unanswered_requests();
+  void give_up_requests(); ///< also those whose large answer is under way
 
   /// The commit that adds this message, or gives it up, is durable.
   void release(std::uint64_t number, time_ms now, outbox_effects& out);
@@ -203,6 +205,7 @@ private:
   struct open_answer {
     std::uint64_t number = 0; ///< of the answer that is stored in its place
     question_id call_id = {};
+    bool is_under_way = false; ///< the real answer is, in pieces
   };
   struct queue_totals {
     std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, dead_letters = 0;

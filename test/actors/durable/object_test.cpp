@@ -2,11 +2,11 @@
 #include "actors/durable/orders.hpp"
 #include "actors/durable/scripted.hpp"
 
-#include "hanse/actors/durable/internal/last_answers.hpp"
 #include "hanse/actors/durable/internal/object_checks.hpp"
 #include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/object_data.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
 
 using talker_actor = caf::typed_actor<caf::result<std::string>(accounts::run_atom, std::string, std::string)>;
@@ -667,7 +667,7 @@ TEST_CASE("an engine that is deleted answers the callers that wait for it, wheth
     const auto key = t.w.key("engine b");
     t.w.work_for("b");
     if (is_stopped) REQUIRE(t.w["b"].release(key.identity(), true));
-    REQUIRE(internal::end_with_last_answers(t.w["b"], key.identity(), key));
+    REQUIRE(operate::end_with_last_answers(t.w["b"], key.identity(), key));
     REQUIRE(erase_engine_data(t.w["b"], key.identity()));
     t.w.run_for(2000);
     CHECK(mentions(t.text_of(promised), "deleted the engine before it answered"));
@@ -689,7 +689,7 @@ TEST_CASE("a stale copy that is deleted leaves its callers to the newer copy") {
   REQUIRE(t.w["c"].spawn_engine<talker_actor, talker>({.key = key, .advert_version = released->advert_version}, &t.b));
   t.w.run_for(5000);
   t.w.work_for("b");
-  REQUIRE(internal::end_with_last_answers(t.w["b"], key.identity(), key));
+  REQUIRE(operate::end_with_last_answers(t.w["b"], key.identity(), key));
   t.w.run_for(2000);
   t.say("b", "release");
   CHECK(t.say("a", "") == "<released>");

@@ -28,6 +28,9 @@ class Depot:
     def make(self, caller: str, size: int) -> bytes:
         return bytes(size)
 
+    def decline(self, caller: str) -> None:
+        raise hanse.Error("bad_value", "the depot declines")
+
     def reflect(self, caller: str, value: object) -> tuple[object]:
         return (value,)
 
@@ -85,6 +88,11 @@ class LargeMessages(NodeTest):
 
         inflater = await self.there.engine("mirror/1.0")(Inflater)
         self.assertEqual((await self.remote("cpp").relay(hanse.values.identity_bytes(inflater.identity), sample(b""))).data, LARGE)
+
+    async def test_a_declined_call_leaves_the_large_answer_of_another_whole(self):
+        depot = self.remote(self.durable, reliable=True)
+        made, declined = await asyncio.gather(depot.make(len(LARGE)), depot.decline(), return_exceptions=True)
+        self.assertEqual((made, declined.code), (bytes(len(LARGE)), "bad_value"))
 
     async def test_small_calls_stay_behind_a_large_one(self):
         sizes = [1, len(LARGE), 2, 3, len(LARGE) + 1, 4]

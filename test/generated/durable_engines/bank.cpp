@@ -1,8 +1,8 @@
 #include "generated/durable_engines/bank.hpp"
 
-#include <hanse/actors/durable/internal/holdings.hpp>
 #include <hanse/actors/engine_copies.hpp>
 #include <hanse/actors/given_up.hpp>
+#include <hanse/actors/operation.hpp>
 #include <hanse/crypto/internal/large_buffers.hpp>
 #include <hanse/transport/router/router.hpp>
 
@@ -133,9 +133,9 @@ void bank::repair_all() {
 
 void bank::drop_dead_peers() {
   for (const auto& node : node_names)
-    for (const auto& held : done(w, hanse::internal::holdings_of(w[node]), "a node lists its holders"))
+    for (const auto& held : done(w, hanse::operate::holdings_of(w[node]), "a node lists its holders"))
       if (held.what == "unsent_bytes" && dead_peers_.contains(held.holder))
-        done(w, hanse::internal::drop_holdings(w[node], held.holder), "an operator drops a dead peer");
+        done(w, hanse::operate::drop_holdings(w[node], held.holder), "an operator drops a dead peer");
 }
 
 exported_account bank::export_account(const std::string& account) {

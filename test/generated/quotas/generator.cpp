@@ -10,10 +10,10 @@
 #include <hanse/actors/base/internal/sinks.hpp>
 #include <hanse/actors/durable/internal/durable_engines.hpp>
 #include <hanse/actors/durable/internal/engine_rows.hpp>
-#include <hanse/actors/durable/internal/holdings.hpp>
 #include <hanse/actors/engine/handles/handle_table.hpp>
 #include <hanse/actors/node_parts.hpp>
 #include <hanse/actors/objects.hpp>
+#include <hanse/actors/operation.hpp>
 #include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/lab/world/disk.hpp>
 #include <hanse/lab/world/tiny_limits.hpp>
@@ -323,13 +323,13 @@ private:
     w_.work_for("host");
     for (const auto& name : flooders_) w_.crash(name);
     w_.run_for(1000);
-    for (const auto& name : flooders_) must(internal::drop_holdings(w_["host"], id("node " + name)));
+    for (const auto& name : flooders_) must(operate::drop_holdings(w_["host"], id("node " + name)));
     expect_no_holdings([](std::string_view what) { return what == "kept_bytes" || what.starts_with("unsent_"); });
     for (const auto& name : flooders_) w_.restart(name);
   }
 
   void expect_no_holdings(const std::function<bool(std::string_view)>& counts) {
-    for (const auto& h : must(internal::holdings_of(w_["host"])))
+    for (const auto& h : must(operate::holdings_of(w_["host"])))
       for (const auto& name : flooders_)
         w_.expect(h.holder != id("node " + name) || !counts(h.what),
                   name + " still holds " + std::to_string(h.amount) + " " + std::string{h.what});
@@ -356,7 +356,7 @@ private:
   std::string full_limits() {
     std::string all = "\n  reached:";
     for (const auto& [limit, times] : w_.reached_limits()) all += ' ' + limit;
-    for (const auto& h : must(internal::holdings_of(w_["host"])))
+    for (const auto& h : must(operate::holdings_of(w_["host"])))
       if (h.amount > h.size / 8)
         all += "\n  " + to_short_string(h.holder) + " holds " + std::to_string(h.amount) + " of " +
                std::to_string(h.size) + ' ' + std::string{h.what};

@@ -3,8 +3,8 @@
 #include "generated/generator.hpp"
 #include "generated/workflows/halls.hpp"
 
-#include <hanse/actors/durable/internal/holdings.hpp>
 #include <hanse/actors/given_up.hpp>
+#include <hanse/actors/operation.hpp>
 #include <hanse/lab/world/disk.hpp>
 #include <hanse/transport/router/router.hpp>
 
@@ -361,15 +361,15 @@ private:
   /// After a start, the desk cannot know whether its stored questions have arrived. Their recalls wait for a week, or
   /// for an operator.
   void drop_ghosts() {
-    for (const auto& held : done(hanse::internal::holdings_of(w["desk"])))
+    for (const auto& held : done(hanse::operate::holdings_of(w["desk"])))
       if (held.what == "unsent_bytes" && ghosts_.contains(held.holder))
-        done(hanse::internal::drop_holdings(w["desk"], held.holder));
+        done(hanse::operate::drop_holdings(w["desk"], held.holder));
   }
 
   /// A new receiver may take the last free place of the outbox, so a few ghosts can fill a tiny one.
   bool ghosts_fill_outbox() {
     std::uint64_t places = 0;
-    for (const auto& held : done(hanse::internal::holdings_of(w["desk"]))) {
+    for (const auto& held : done(hanse::operate::holdings_of(w["desk"]))) {
       if (held.what != "unsent_messages" || !ghosts_.contains(held.holder)) continue;
       places += held.amount;
       if (places >= held.size) return true;
