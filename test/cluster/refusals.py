@@ -80,4 +80,16 @@ class Datagrams(Nodes):
         self.assertRegex(Path("b/log").read_text(), "datagram_link_closed.*banned")
 
 
+class Scenarios(Case):
+    def test_a_scenario_with_strangers_admits_only_the_callers_that_a_node_has_added(self):
+        call = {"do": "call", "protocol": "calculator/1.0", "body": ["add", 3, 4]}
+        for runner in "sim", "cluster":
+            self.run_scenario(runner, {
+                "strangers": True, "defaults": {"engines": [{"name": "e", "type": "calculator"}]},
+                "nodes": [{"name": "a"}, {"name": "b"}],
+                "steps": [{"do": "add"}, {"do": "wait", "duration_ms": 1000},
+                          {**call, "from": "b", "to": "a/e", "expect": [7]},
+                          {**call, "from": "a", "to": "b/e", "expect_error": "permission_denied"}]})
+
+
 main()

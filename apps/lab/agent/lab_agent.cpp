@@ -48,9 +48,10 @@ expected<unit> lab_agent::equip(node_options& options) {
   end_node_ = options.on_fatal;
   auto tuning = std::make_shared<node_tuning>(*options.tuning);
   tuning->share_adverts = orders.gossip;
-  tuning->also_knows = [all = std::set<identity>{node_ids_.begin(), node_ids_.end()}](const identity& node) {
-    return all.contains(node);
-  };
+  if (!orders.strangers)
+    tuning->also_knows = [all = std::set<identity>{node_ids_.begin(), node_ids_.end()}](const identity& node) {
+      return all.contains(node);
+    };
   // Causal order holds only among established nodes. As in a simulation, all are, unless they starve others.
   if (orders.has_engine) tuning->adjust_directory = [](directory_options& d) { d.established_trust = trust_default; };
   for (const auto& a : orders.misbehaviour) {

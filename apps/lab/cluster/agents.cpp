@@ -58,6 +58,7 @@ expected<unit> give_orders(cluster& nodes, step_scope& scope) {
   orders.has_domain = s.domain.has_value();
   if (s.domain) orders.domain = s.domain->name;
   orders.gossip = s.gossip;
+  orders.strangers = s.strangers;
   orders.heal_ms = orders.has_engine || s.domain ? s.duration_ms : sim::duration_max_ms;
   orders.converge_ms = s.converge_ms;
   for (const auto& a : plan.actions)

@@ -298,6 +298,7 @@ struct scenario {
   time_ms duration_ms = 20'000;   ///< of the phase with workload and faults
   time_ms converge_ms = 120'000;  ///< time after the faults within which everything must settle
   std::uint32_t contacts = 0;     ///< number of other nodes that each node knows at the start; 0: all
+  bool strangers = false;         ///< a node admits only the peers that it has added, and not all nodes
   bool gossip = true;             ///< nodes pass on adverts of others; if not, they know their contacts only
   signing_share signatures = signing_share::some;
   std::optional<computing_costs> computing = {}; ///< none: computing takes no time

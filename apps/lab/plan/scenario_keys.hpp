@@ -157,6 +157,7 @@ void visit_keys(auto& v, some<scenario> auto& s) {
   v.number("crash_within_ms", s.crash_within_ms, 0, duration_max_ms);
   v.number("contacts", s.contacts, 0, nodes_max);
   v.key("gossip", s.gossip);
+  v.key("strangers", s.strangers);
   v.key("signatures", s.signatures);
   v.key("links", s.links);
   v.key("sites", s.sites);

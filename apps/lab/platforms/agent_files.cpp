@@ -40,7 +40,7 @@ constexpr std::size_t orders_size_max = 1 << 30; // enough for the longest sched
 } // namespace
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(agent_config, node, names, identities, engines, key_seed, has_engine, has_domain,
-                                   domain, gossip, shapes_links, heal_ms, converge_ms, sends, misbehaviour)
+                                   domain, gossip, strangers, shapes_links, heal_ms, converge_ms, sends, misbehaviour)
 
 expected<unit> write_orders(const std::filesystem::path& directory, const agent_config& orders) {
   return replace_file(directory / orders_file, to_line(nlohmann::json(orders)), 0600);

@@ -24,7 +24,7 @@ struct agent_config {
   std::vector<std::string> names, identities;   ///< of all nodes; an identity is empty if the runner cannot know it
   std::map<std::string, std::uint32_t> engines; ///< the nodes of the engines that a configuration names, by identity
   std::uint64_t key_seed = 0;                   ///< of the engines of the work
-  bool has_engine = false, has_domain = false, gossip = true;
+  bool has_engine = false, has_domain = false, gossip = true, strangers = false;
   std::string domain;        ///< its name
   bool shapes_links = false; ///< the node shapes and blocks its links as the runner tells it
   time_ms heal_ms = 0;       ///< when the work and all misbehaviour end

@@ -91,6 +91,7 @@ void refuse_what_needs_nodes(problem_list& problems, const json& root, const sce
   refuse_if(!s.workload.empty(), "workload");
   refuse_if(!s.expect.empty(), "expect");
   refuse_if(!s.gossip, "gossip");
+  refuse_if(s.strangers, "strangers");
   refuse_if(s.computing.has_value(), "computing");
   refuse_if(s.workers > 0, "workers");
   refuse_if(s.limits != sim::limit_sizes::usual, "limits");

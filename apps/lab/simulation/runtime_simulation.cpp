@@ -547,6 +547,7 @@ private:
         parts->blocks.table = h.content;
         o.parts = std::move(parts);
       }
+      if (plan_.scenario.strangers) world_.allow_strangers();
       auto& tuning = world_.power_on(name, o);
       if (o.memory) memory_ = o.memory.get();
       if (!h.config->mirror.empty()) add_mirror(name, h, tuning);
