@@ -33,6 +33,7 @@
 #include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/protocols/routing/peer_book.hpp"
+#include "hanse/protocols/turn/internal/turn_causes.hpp"
 #include "hanse/transport/router/release.hpp"
 #include "hanse/transport/router/start_notices.hpp"
 
@@ -299,6 +300,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (!core->services->is_simulated() && !runs_by_itself(system))
     return error{errc::bad_config, "a node waits for its actors, and CAF's deterministic fixture does not run them; "
                                    "test nodes in a hanse::test::world"};
+  core->memory_bytes = options.limits.memory_bytes;
   core->replaces_middleman = tuning.replaces_middleman || loaded;
 
   using store_impl = store_actor::stateful_impl<store_shell>;
@@ -380,7 +382,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.share_adverts = tuning.share_adverts;
   directory.flooded_nodes = options.limits.flooded_nodes;
   directory.order_through_others = options.order_through_others;
-  directory.replaces_middleman = core->replaces_middleman;
+  directory.ends_at_loss = directory.has_sessions = core->replaces_middleman;
+  directory.answer_for_deleted = internal::answer_of_deleted_engine;
   directory.has_disk = db != nullptr;
   directory.incarnation = incarnation;
   directory.created_ms = last.node ? 0 : core->services->now_ms();

@@ -5,6 +5,7 @@
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/protocols/routing/peer_book.hpp"
 
@@ -130,6 +131,11 @@ expected<std::uint64_t> count_workflows(const node& n, const identity& engine) {
 }
 
 // --- other nodes ---
+
+std::optional<std::string> host_with_small_packets(const node& n, const identity& peer) {
+  const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(n.services().gauge_of(peer));
+  return gauge && gauge->sends_small_packets ? std::optional{gauge->ends().remote.host} : std::nullopt;
+}
 
 identity host_of(node& n, const identity& party) {
   const auto why = n.why(party);

@@ -4,15 +4,9 @@
 
 #include "hanse/actors/base/internal/log_losses.hpp"
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/blocks/block_database.hpp"
 #include "hanse/actors/carriers/spool_directory.hpp"
-#include "hanse/actors/durable/internal/holdings.hpp"
-#include "hanse/actors/durable/internal/last_answers.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
-#include "hanse/actors/sockets/internal/socket_gauge.hpp"
-#include "hanse/actors/topics/event_content.hpp"
-#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 
 namespace hanse::operate {
@@ -30,6 +24,23 @@ void make_room_for_deleting(const node& n); ///< also on a full disk
 
 /// Commits, and then reads all rows as they are at one moment.
 expected<unit> read_database(const node& n, const std::function<expected<unit>(const std::vector<record>&)>& take);
+
+// --- who holds the capacity ---
+
+struct holding {
+  identity holder;       ///< a node, or the receiver or source of messages of this node
+  std::string_view what; ///< the name of a limit (capacity.hpp), or `kept_bytes`
+  std::uint64_t amount = 0;
+  std::uint64_t size = 0; ///< of the limit; 0 for `kept_bytes`, which share what an engine's quota leaves free
+  identity engine = {};   ///< that has the `kept_bytes`
+};
+
+/// Leaves out what the node holds itself.
+expected<std::vector<holding>> holdings_of(node& n);
+
+/// Refuses the messages of `holder` that running durable engines keep, gives up what these have not delivered to it,
+/// and forgets its idempotency keys and old watermarks. Returns when that is on the disk.
+expected<unit> drop_holdings(node& n, const identity& holder);
 
 // --- stopping ---
 
@@ -61,10 +72,21 @@ std::uint64_t count_unsent(const node& n, const identity& engine); ///< in the o
 inline constexpr std::size_t workflows_counted_max = 100'000;
 expected<std::uint64_t> count_workflows(const node& n, const identity& engine);
 
+/// Answers the requests that an engine has stored, and then ends the engine if it runs. A stopped engine needs its
+/// `key` to sign the answers. A stale copy stays silent, because its callers wait for the newer copy. Nothing is
+/// written, so this works on a full disk. The engine's last advert says that it was deleted. If the callers cannot be
+/// told, the node logs `callers_not_told`. Errors: those of node::release.
+expected<unit> end_with_last_answers(node& n, const identity& engine, const std::optional<key_pair>& key);
+
+/// Returns the key of a durable child, if its parent has stored it.
+std::optional<key_pair> key_of_child(node& n, const identity& parent, const identity& child);
+
 // --- other nodes ---
 
 identity host_of(node& n, const identity& party); ///< the node of an engine, also of a hidden one; otherwise, `party`
 bool has_forgotten(const node& n, const identity& peer);
+std::optional<std::string> host_with_small_packets(const node& n,
+                                                   const identity& peer); ///< if its path drops large ones
 expected<route> route_to(const node& n, const identity& destination);
 expected<std::vector<internal::missing_cause>> missing_causes(const node& n);
 

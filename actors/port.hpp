@@ -2,6 +2,7 @@
 // C++. Its user only frames the messages. This header is for the program `hanse`, and is not installed.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
@@ -80,11 +81,13 @@ public:
 private:
   const std::shared_ptr<internal::reply_channel> replies_;
   caf::weak_actor_ptr gateway_; ///< the router keeps it, and it keeps this port
-  std::mutex mutex_;            ///< guards the members below
-  std::shared_ptr<const engine_access> access_;
-  internal::blocked_queues<identity, held_post> held_;
-  std::size_t held_bytes_ = 0;
+  internal::checked_mutex mutex_;
+  std::shared_ptr<const engine_access> access_ HANSE_GUARDED_BY(mutex_);
+  internal::blocked_queues<identity, held_post> held_ HANSE_GUARDED_BY(mutex_);
+  std::size_t held_bytes_ HANSE_GUARDED_BY(mutex_) = 0;
 };
+
+bool has_come_in_pieces(const answer& a);
 
 /// Returns the results of an answer that is no fault, also if they have come in pieces. The error that a C++ handler
 /// sends in their place becomes `a.fault`, as does the loss of the pieces.

@@ -39,7 +39,7 @@ void program_port::take(caf::message& content, const listener& l) {
   if (content.match_elements<tick_atom>()) return calls.tick([] { return true; }, host);
   if (!content.match_elements<std::vector<inbound>>()) return;
   auto messages = std::move(content.get_mutable_as<std::vector<inbound>>(0));
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   const auto rules = access_;
   guard.unlock();
   calls.receive(messages, host, rules);
@@ -59,7 +59,7 @@ expected<unit> program_port::advertise(engine_entry entry, listener l) {
   entry.figures = [figures = calls.figures] { return figures->read(); };
   if (turns) turns->describe(entry);
   if (!is_first) entry.streams.clear(); // those of the router are further on
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   access_ = entry.access;
   guard.unlock();
   return internal::ask<unit>(*core_, core_->router, add_engine_atom_v, std::move(entry));
@@ -93,7 +93,7 @@ caf::strong_actor_ptr program_port::sink_for_answers(std::function<void(std::vec
 }
 
 void program_port::send(post p, const refusal& refused, compat::host_type* host) {
-  std::unique_lock guard{mutex_};
+  internal::mutex_lock guard{mutex_};
   auto* const queue = held_.find(p.message.destination);
   if (!queue && p.message.body.size() <= body_size_max) {
     guard.unlock();
@@ -125,7 +125,7 @@ void program_port::transmit(held_post next, compat::host_type* host) {
 /// Sends the messages that have waited, up to the next large one.
 void program_port::release(const identity& receiver, std::size_t cost, compat::host_type* host) {
   while (true) {
-    std::unique_lock guard{mutex_};
+    internal::mutex_lock guard{mutex_};
     held_bytes_ -= cost;
     auto next = held_.release(receiver);
     guard.unlock();
@@ -134,6 +134,10 @@ void program_port::release(const identity& receiver, std::size_t cost, compat::h
     cost = held_cost(next->message);
     core_->posts->add(std::move(next->message), host);
   }
+}
+
+bool has_come_in_pieces(const answer& a) {
+  return !a.fault && split_call(a.body.view()).arguments.empty();
 }
 
 shared_bytes take_results(const node& host, answer& a) {

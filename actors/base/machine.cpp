@@ -2,9 +2,11 @@
 #include "hanse/actors/base/machine.hpp"
 
 #include "hanse/actors/base/internal/memory_bound.hpp"
+#include "hanse/crypto/internal/large_buffers.hpp"
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <cstdlib>
 #include <fstream>
@@ -16,11 +18,14 @@
 
 #include <malloc.h>
 #include <sched.h>
+#include <unistd.h>
 
 namespace hanse {
 namespace {
 
 constexpr auto no_core_limit = std::numeric_limits<std::size_t>::max();
+
+std::atomic<std::uint64_t> process_memory_bound = 0;
 
 std::size_t cores_by_affinity() {
   std::array<cpu_set_t, 8> mask{}; // for 8,192 processors, the most that Linux supports
@@ -67,6 +72,24 @@ std::uint64_t internal::memory_of_control_group() {
     for (const char* file : {"memory.max", "memory.limit_in_bytes"})
       if (std::uint64_t limit = 0; std::ifstream{group / file} >> limit) lowest = std::min(lowest, limit);
   return lowest == no_limit ? 0 : lowest;
+}
+
+std::uint64_t internal::memory_in_use() {
+  std::uint64_t mapped = 0, resident = 0, of_files = 0;
+  std::ifstream{"/proc/self/statm"} >> mapped >> resident >> of_files;
+  return (resident - of_files) * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+}
+
+void internal::set_process_memory_bound(std::uint64_t bytes) {
+  process_memory_bound = bytes;
+}
+
+bool internal::has_memory_for(std::size_t size) {
+  const auto bound = process_memory_bound.load();
+  if (bound == 0 || memory_in_use() + size <= bound) return true;
+  free_spare_buffers();
+  malloc_trim(0);
+  return memory_in_use() + size <= bound;
 }
 
 void keep_freed_memory() {

@@ -76,6 +76,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   caf::actor_system& system;
   services_ptr services;
   bool replaces_middleman = false; ///< see hanse::remoting
+  std::uint64_t memory_bytes = 0;  ///< the node's bound; 0: none
   bool has_default_rule = false;   ///< false: anybody may call an engine that has no `callers`
   std::optional<caller_set> default_callers = caller_set::anybody(); ///< as node_options
   std::shared_ptr<peer_book> peers;                                  ///< null with a stand-in for the router

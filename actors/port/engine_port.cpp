@@ -77,6 +77,8 @@ expected<unit> engine_port::join(inbound& in, call_header header, const std::sha
 /// Refuses a message that its engine has not seen, as the router does. So the refusal waits for no commit.
 void engine_port::turn_away(const inbound& in, const error& why, compat::host_type* host) {
   node_->services->refuse("call_refused", in.message.source, why);
+  if (why == errc::permission_denied)
+    node_->services->note_refusal({node_->services->self, in.peer, self_, why.detail});
   const bool is_request = in.message.kind == message_kind::ask;
   if (is_request) node_->posts->add(refusal_of(self_, in.message, why), host);
   if (in.delivery) node_->posts->add(handled{*in.delivery, why.code}, host);
@@ -179,6 +181,7 @@ void engine_port::answer(const open_request& r, const call_header& header, bytes
     node_->services->note_loss_at_stop({{"peer", to_short_string(r.node)}, {"reason", "its answer came too late"}});
     r.replies->answer(fault_post(self_, r.message, lost_answer({errc::cancelled, "the node stops"})), homes, host);
   } else {
+    r.replies->note_large_answer(r.message);
     run_when_committed([outlet = node_->outlet(), replies = r.replies, self = self_, request = r.message,
                         header = r.has_header ? std::optional{header} : std::nullopt,
                         results = std::move(results)]() mutable {

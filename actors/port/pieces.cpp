@@ -1,6 +1,7 @@
 // See pieces.hpp.
 #include "hanse/actors/port/pieces.hpp"
 
+#include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/protocols/routing/callee_end.hpp"
@@ -106,7 +107,9 @@ private:
   /// Fills the window after `peer` has confirmed a piece.
   void send_more(const identity& peer, compat::host_type* host) {
     window_.confirmed(1, outlet_.services->path_to(peer).round_trip_ms, outlet_.services->now_ms());
-    while (!unsent_.empty() && under_way_ < window_.size(pieces_under_way_min, pieces_under_way_max)) send_next(host);
+    // Each piece is a copy, so a node with little memory has fewer of them under way.
+    const auto most = std::min(pieces_under_way_max, outlet_.services->unsent_answer_bytes_max / 16 / piece_size);
+    while (!unsent_.empty() && under_way_ < window_.size(std::min(pieces_under_way_min, most), most)) send_next(host);
   }
 
   void wait_for_capacity() {
@@ -208,7 +211,9 @@ void answer_in_pieces(const piece_outlet& outlet, const identity& engine, const 
                       std::optional<call_header> header, bytes results,
                       std::function<void(post, compat::host_type*)> done) {
   // Nothing slows a handler down while its earlier answers wait for a slow caller.
-  if (outlet.services->unsent_answer_bytes >= outlet.services->unsent_answer_bytes_max) {
+  if (!fits_waiting_share(outlet.services->unsent_answer_bytes, results.size(),
+                          outlet.services->unsent_answer_bytes_max) ||
+      !has_memory_for(2 * results.size())) {
     const error full{errc::queue_full, "large answers that wait for their callers fill their share of the node's "
                                        "memory; make fewer such calls at once, or raise limits.memory_bytes there"};
     return done(fault_post(engine, request, lost_answer(full)), nullptr);
@@ -274,6 +279,8 @@ public:
     return true;
   }
 
+  std::size_t size() const noexcept { return size_; }
+
   const identity peer;
 
 private:
@@ -301,6 +308,10 @@ expected<unit> piece_store::put(const reference& transfer, byte_view payload, co
   if (room->peer != peer) return errc::wrong_signer;
   if (!room->grow_to((number + 1) * piece_size))
     return error{errc::queue_full, "the receiver keeps too many large messages of this node that it has not handled"};
+  const auto arrived = known != transfers_.end() ? known->second.pieces.size() * piece_size : 0;
+  if (!has_memory_for(4 * room->size() - arrived))
+    return error{errc::queue_full, "the receiver's node has too little free memory for this message; try again, or "
+                                   "raise limits.memory_bytes there"};
   auto& t = transfers_.try_emplace(transfer, kept_transfer{room}).first->second;
   if (!t.pieces.try_emplace(number, to_bytes(piece)).second) return ok();
   t.last_piece_ms = now;

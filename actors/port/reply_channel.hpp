@@ -46,6 +46,9 @@ public:
   /// Sends the answer to a request, with the homes of the actors that it names. Only a connection wants those.
   virtual void answer(post&& p, byte_view homes, compat::host_type* host) = 0;
 
+  /// The engine has answered this request, but `answer` follows only when the pieces of the answer are stored.
+  virtual void note_large_answer(const envelope& /* request */) {}
+
   /// Gives the stream of a reliable message its result.
   virtual void confirm(const stream_ref& message, errc result, compat::host_type* host) = 0;
 

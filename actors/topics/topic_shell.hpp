@@ -5,6 +5,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
+#include "hanse/actors/subscription_limits.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"
 
 #include <caf/stateful_actor.hpp>
@@ -41,12 +42,10 @@ inline constexpr std::size_t topic_held_large_max = 16; ///< publications that m
 inline constexpr std::uint64_t topic_content_lease_ms = 7ull * 24 * 3600 * 1000; ///< of bodies kept as content
 inline constexpr std::size_t topic_contents_ahead = 4;  ///< bodies that are fetched at once, in one topic
 inline constexpr std::size_t topic_arrivals_max = 4096; ///< events per topic that wait for a body; then it is given up
-inline constexpr std::size_t topic_subscriptions_max = 16'384; ///< at this node
-inline constexpr std::size_t topic_fetch_events_max = 65'536;  ///< kept for a subscription without a listener
+inline constexpr std::size_t topic_fetch_events_max = 65'536; ///< kept for a subscription without a listener
 inline constexpr std::size_t topic_fetch_bytes_max = 16 << 20;
 inline constexpr std::size_t topic_answer_bytes_max = 512 * 1024; ///< in one answer to a fetch
 inline constexpr subscriber_token topic_log_token = 1;            ///< by which a log takes part in its topic
-inline constexpr std::uint32_t topic_fetch_idle_ms = 60'000;  ///< a subscription that is not fetched for this long ends
 inline constexpr std::uint32_t topic_hand_over_ms = 2000;     ///< how long a stop waits for others to have its events
 inline constexpr std::uint32_t topic_hand_over_again_ms = 20; ///< between two questions to them
 inline constexpr std::uint32_t topic_receipt_ms = 10'000; ///< how long a reliable event waits until another node has it

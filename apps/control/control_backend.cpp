@@ -12,15 +12,22 @@ expected<unit> control_request::check() {
   return error{errc::bad_value, in.problems().to_error().detail};
 }
 
+expected<memory_share::hold> control_request::await_turn() const {
+  if (const auto client = connection.lock(); client && memory->is_bounded() && !client->await_reading())
+    return error{errc::queue_full, "the program has stopped reading, and the node has no memory to keep more for it"};
+  return memory->await_turn();
+}
+
 control_result control_backend::answer(std::string_view line, int file, std::function<bool(nlohmann::json)> progress,
-                                       bool is_program, request_input input, std::weak_ptr<void> connection) {
+                                       bool is_program, request_input input,
+                                       std::weak_ptr<client_connection> connection) {
   return answer(json_document::parse(line, "", control_line_max), file, std::move(progress), is_program,
                 std::move(input), std::move(connection));
 }
 
 control_result control_backend::answer(const expected<json_document>& document, int file,
                                        std::function<bool(nlohmann::json)> progress, bool is_program,
-                                       request_input input, std::weak_ptr<void> connection) {
+                                       request_input input, std::weak_ptr<client_connection> connection) {
   if (!document) return error{errc::bad_value, document.error().detail};
   problem_list problems{*document};
   object_reader in{problems, document->root(), ""};

@@ -29,16 +29,24 @@ inline constexpr std::size_t control_clients_max = 1024;  ///< connections to on
 inline constexpr std::size_t control_reserve_max = 64;    ///< further connections of the operator, for one request each
 inline constexpr std::size_t control_channels_max = 1024; ///< requests under way on one connection
 
+struct client_connection {
+  std::function<bool()> await_reading; ///< see message_outbox
+};
+
 /// A request, with the file that it came with.
 struct control_request {
   object_reader& in; ///< the arguments
   int file = -1;     ///< an open file of the client, closed after the call; -1: none
   /// Sends a line before the answer. Returns false when the client has disconnected or cancelled. Thread-safe.
   std::function<bool(nlohmann::json)> progress = [](const nlohmann::json&) { return true; };
-  request_input input = {};            ///< empty if the client cannot write to this request
-  bool is_program = false;             ///< it has come through the client socket, so it lacks the owner's rights
-  std::weak_ptr<void> connection = {}; ///< lives as long as the client's connection, if it has one
-  socket_memory* memory = nullptr;     ///< that of the backend
+  request_input input = {}; ///< empty if the client cannot write to this request
+  bool is_program = false;  ///< it has come through the client socket, so it lacks the owner's rights
+  std::weak_ptr<client_connection> connection = {}; ///< lives as long as the client's connection, if it has one
+  socket_memory* memory = nullptr;                  ///< that of the backend
+
+  /// Waits until the client has read most earlier lines, and then like socket_memory::await_turn.
+  /// Error: `queue_full`, also if the client has read nothing for `client_stall_max`.
+  expected<memory_share::hold> await_turn() const;
 
   /// Checks the arguments. Call it when all are read, before anything is done. Error: `bad_value` with every problem.
   expected<unit> check();
@@ -63,11 +71,13 @@ public:
   /// Answers one request line. Errors: those of the command; `bad_value` for a wrong request; `permission_denied` for a
   /// command that programs may not use.
   control_result answer(std::string_view line, int file = -1, std::function<bool(nlohmann::json)> progress = {},
-                        bool is_program = false, request_input input = {}, std::weak_ptr<void> connection = {});
+                        bool is_program = false, request_input input = {},
+                        std::weak_ptr<client_connection> connection = {});
 
   /// Answers a request that is already parsed. The simulator hands over its requests in this form.
   control_result answer(const expected<json_document>& document, int file, std::function<bool(nlohmann::json)> progress,
-                        bool is_program = false, request_input input = {}, std::weak_ptr<void> connection = {});
+                        bool is_program = false, request_input input = {},
+                        std::weak_ptr<client_connection> connection = {});
 
   /// Stops the node cleanly: writes its state, closes its links and sockets, and returns when everything has ended.
   /// Later requests get the error `cancelled`. Called once, from the main thread.

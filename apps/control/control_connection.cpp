@@ -112,7 +112,7 @@ bool control_connection::reply(control_result result, std::uint64_t number) {
 }
 
 void control_connection::switch_to_frames() {
-  reply(json::object());
+  reply(json{{"frame_bytes_max", std::min(control_frame_max, service_.backend.memory->frame_size_max())}});
   outbox_.use_frames();
   messages_.use_frames();
 }

@@ -63,8 +63,9 @@ private:
   message_outbox outbox_;
   bool may_idle_ = false;
   error lack_of_memory_; ///< why the client was disconnected, if that was the reason
-  const std::shared_ptr<void> alive_ = std::make_shared<unit>(); ///< see control_request::connection
-  std::mutex mutex_;                                             ///< guards the members below
+  const std::shared_ptr<client_connection> alive_ =
+      std::make_shared<client_connection>([this] { return outbox_.await_reading(); });
+  std::mutex mutex_; ///< guards the members below
   std::map<std::uint64_t, channel> channels_;
   std::size_t running_ = 0; ///< requests on channels, until their replies are in the outbox
   task_condition input_taken_, request_ended_;

@@ -28,8 +28,9 @@ constexpr std::size_t files_ahead_max = 4; ///< a client that sends several with
 constexpr std::size_t frame_cost_max = 512 << 20; ///< what the longest line can cost, too
 
 error too_many_values() {
-  return {errc::too_long, "the message has more values than fit into half of the node's memory; send a large body as "
-                          "\"msgpack\", split the message, or raise limits.memory_bytes"};
+  return {errc::too_long,
+          "the message has more values than fit into a quarter of the node's memory; send a large body as "
+          "\"msgpack\", split the message, or raise limits.memory_bytes"};
 }
 
 /// A path need not be UTF-8, which `msgpack_writer::text` demands.

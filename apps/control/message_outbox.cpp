@@ -22,6 +22,14 @@ bool message_outbox::await_capacity() {
   return await_capacity(lock);
 }
 
+bool message_outbox::await_reading() {
+  std::unique_lock lock{mutex_};
+  const auto has_capacity = [this] { return waiting_.size() < outbox_size_max; };
+  while (!has_capacity_.wait(lock, has_capacity, written_at_.load() + client_stall_max))
+    if (steady_now() >= written_at_.load() + client_stall_max) return false;
+  return true;
+}
+
 bytes message_outbox::encode(nlohmann::json&& message) const {
   bytes encoded;
   append_message(encoded, message, encoding_);
@@ -50,6 +58,7 @@ bool message_outbox::add(bytes encoded) {
     }
     sent_ = sent ? *sent : 0; // `deliver` meets the same error
   }
+  if (!is_delivering_) written_at_ = steady_now();
   waiting_ = std::move(encoded);
   has_work_.notify_all();
   return true;
@@ -58,6 +67,7 @@ bool message_outbox::add(bytes encoded) {
 expected<unit> message_outbox::send(byte_view batch) {
   for (const auto since = steady_now();;) {
     HANSE_TRY(const auto sent, send_some(socket_, batch));
+    if (sent != 0) written_at_ = steady_now();
     batch = batch.subspan(sent);
     if (batch.empty()) return ok();
     const auto deadline = allows_pauses_ ? steady_time::max() : since + client_stall_max;

@@ -22,6 +22,9 @@ public:
   /// Waits while the outbox is full. Returns false if the client gets no more messages.
   bool await_capacity();
 
+  /// Waits while the outbox is full. Returns false once the client has read nothing for `client_stall_max`.
+  bool await_reading();
+
   /// Frees the message at once, so that it is not in memory twice while it waits.
   bytes encode(nlohmann::json&& message) const;
 
@@ -43,6 +46,7 @@ private:
   memory_share::hold held_; ///< all messages from `add` until they are written
   std::atomic<message_encoding> encoding_ = message_encoding::lines;
   std::atomic<bool> allows_pauses_ = false;
+  std::atomic<steady_time> written_at_ = steady_now();
   std::mutex mutex_; ///< guards the members below
   task_condition has_work_, has_capacity_;
   bytes waiting_;

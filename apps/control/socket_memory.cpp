@@ -1,9 +1,13 @@
 #include "hanse/control/socket_memory.hpp"
 
+#include "hanse/actors/base/internal/memory_bound.hpp"
+#include "hanse/protocols/routing/caller_end.hpp"
+
 namespace hanse::app {
 namespace {
 
-constexpr std::size_t memory_per_client = 512 << 10; ///< covers its stacks, its small messages and four requests
+constexpr std::size_t memory_per_client = 512 << 10;    ///< covers its stacks, its small messages and four requests
+constexpr std::size_t unmeasured_bytes_max = 256 << 10; ///< for less, measuring the free memory costs too much time
 constexpr std::chrono::minutes capacity_wait_max{1};
 constexpr std::chrono::seconds stall_check_interval{1};
 
@@ -23,13 +27,13 @@ memory_share::hold& memory_share::hold::operator=(hold&& other) noexcept {
 void memory_share::hold::add(std::size_t size) {
   if (!share_) return;
   size_ += size;
-  share_->used_ += size;
+  *share_->used += size;
 }
 
 void memory_share::hold::remove(std::size_t size) {
   if (!share_ || size == 0) return;
   size_ -= size;
-  share_->used_ -= size;
+  *share_->used -= size;
   if (share_->waiters_ == 0) return;
   const std::lock_guard lock{share_->mutex_};
   share_->has_shrunk_.notify_all();
@@ -37,7 +41,7 @@ void memory_share::hold::remove(std::size_t size) {
 
 expected<unit> memory_share::hold::add_when_possible(std::size_t size) {
   if (!share_) return ok();
-  const auto has_capacity = [this] { return share_->used_ - size_ < share_->size; };
+  const auto has_capacity = [this] { return *share_->used - size_ < share_->size; };
   std::unique_lock lock{share_->mutex_};
   if (!has_capacity()) {
     ++share_->waiters_;
@@ -62,16 +66,19 @@ expected<unit> memory_share::hold::await_client(int socket, short events, const 
   return await_socket(socket, events, stop, std::min(deadline, now + stall_check_interval));
 }
 
-void socket_memory::fit_into(std::size_t memory_bytes) {
+void socket_memory::fit_into(std::size_t memory_bytes, std::shared_ptr<std::atomic<std::size_t>> waiting_bytes) {
   if (memory_bytes == 0) return;
-  message_cost_max = memory_bytes / 2;
+  message_cost_max = memory_bytes / 4;
   clients_max = memory_bytes / memory_per_client;
   in_transit.size = memory_bytes / 8;
   in_requests.size = memory_bytes / 4;
+  in_requests.used = std::move(waiting_bytes);
 }
 
 expected<memory_share::hold> socket_memory::take(std::size_t size) {
-  if (!in_requests.is_full()) return memory_share::hold{in_requests, size};
+  if (internal::fits_waiting_share(*in_requests.used, size, in_requests.size) &&
+      (size <= unmeasured_bytes_max || internal::has_memory_for(2 * size)))
+    return memory_share::hold{in_requests, size};
   in_transit.note_refusal();
   return error{errc::queue_full, "the large requests and answers of the node's clients fill their share of its memory; "
                                  "make fewer of them at once, or raise limits.memory_bytes"};
@@ -86,6 +93,12 @@ expected<shared_bytes> socket_memory::count_body(bytes body) {
   HANSE_TRY(auto held, take(body.size()));
   const auto counted = std::make_shared<counted_body>(shared_from_this(), std::move(held), std::move(body));
   return shared_bytes::sharing({counted, &counted->body});
+}
+
+expected<memory_share::hold> socket_memory::await_turn() {
+  memory_share::hold turn{in_transit};
+  HANSE_CHECK(turn.add_when_possible(in_transit.size));
+  return turn;
 }
 
 expected<unit> socket_memory::admit_reply(std::size_t size) {

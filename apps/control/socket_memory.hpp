@@ -1,8 +1,7 @@
 // Counts the bytes that are under way at a node's local sockets against the node's bound on memory.
 //
 // Only large messages wait or are refused, so an operator's requests and small calls always pass. The small ones are
-// bounded by the number of clients. A share admits a message of any size unless it is full, so one message may exceed
-// it.
+// bounded by the number of clients. One message may exceed a share.
 #pragma once
 
 #include "hanse/control/line_channel.hpp"
@@ -44,9 +43,11 @@ public:
     std::atomic<std::size_t> size_ = 0;
   };
 
-  std::size_t size = SIZE_MAX; ///< set it before the first hold
+  // Set these before the first hold.
+  std::size_t size = SIZE_MAX;
+  std::shared_ptr<std::atomic<std::size_t>> used = std::make_shared<std::atomic<std::size_t>>();
 
-  bool is_full() const noexcept { return used_ >= size; }
+  bool is_full() const noexcept { return *used >= size; }
 
   /// Waits while the share is full. Error: `queue_full` after a minute.
   expected<unit> await_capacity() { return is_full() ? hold{*this}.add_when_possible(0) : ok(); }
@@ -56,23 +57,29 @@ public:
 
 private:
   std::atomic<steady_time> refused_at_;
-  std::atomic<std::size_t> used_ = 0, waiters_ = 0;
+  std::atomic<std::size_t> waiters_ = 0;
   std::mutex mutex_; ///< lets one hold at a time find capacity and take it
   task_condition has_shrunk_;
 };
 
 /// What both sockets of a node share.
 struct socket_memory : std::enable_shared_from_this<socket_memory> {
-  /// Call it before the first client connects. A bound of 0 is none.
-  void fit_into(std::size_t memory_bytes);
+  /// Call it before the first client connects. A bound of 0 is none. `in_requests` counts together with the large
+  /// answers of the node's engines, in `waiting_bytes`.
+  void fit_into(std::size_t memory_bytes, std::shared_ptr<std::atomic<std::size_t>> waiting_bytes);
 
   bool is_bounded() const noexcept { return message_cost_max != SIZE_MAX; }
+  std::size_t frame_size_max() const noexcept { return message_cost_max / 2; } ///< its values take as much again
 
   /// Takes `size` bytes of the share `in_requests`. Error: `queue_full`.
   expected<memory_share::hold> take(std::size_t size);
 
   /// Returns a body that holds its part of `in_requests` for as long as it exists. Error: `queue_full`.
   expected<shared_bytes> count_body(bytes body);
+
+  /// Waits until the caller may make the copies of a large message, which nobody else may while the result exists.
+  /// Error: `queue_full` after a minute.
+  expected<memory_share::hold> await_turn();
 
   /// Waits until a reply of `size` bytes may go into its client's outbox. Error: `in_doubt` if it has to be dropped.
   expected<unit> admit_reply(std::size_t size);

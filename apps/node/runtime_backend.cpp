@@ -72,7 +72,7 @@ expected<unit> runtime_backend::start_engines(node& n) {
 expected<unit> runtime_backend::open(node& n, bool has_sockets) {
   node_ = &n;
   HANSE_TRY(parts_, n.parts());
-  memory->fit_into(config_.limits.memory_bytes);
+  memory->fit_into(config_.limits.memory_bytes, {n.core()->services, &n.services().unsent_answer_bytes});
   life_.set_ready(true);
   if (!has_sockets) return ok();
   HANSE_CHECK(open_client_socket());

@@ -324,6 +324,8 @@ void engine_gateway::refuse(const arrival& a, error why, compat::host_type* host
   if (is_news && !a.is_awaited()) a.replies->refuse(a.in, why, host);
   if (why.code == errc::permission_denied && a.to.is_error) why.detail += refused_error_in_words(a.payload);
   context_->services->refuse("call_refused", a.to.who.id, why);
+  if (const auto& [source, node] = a.to.who; why.code == errc::permission_denied && !a.to.is_error)
+    context_->services->note_refusal({context_->services->self, node ? node : source, engine_id, why.detail});
   if (a.is_awaited())
     requests.fail(a.as_request(), fault_of(why), host);
   else if (is_news)

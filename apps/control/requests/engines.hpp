@@ -36,6 +36,7 @@ struct kept_engine : named_engine {
   std::string type = {}, state = {}, to = {};
   std::optional<std::uint32_t> generation = {};
   std::optional<std::string> reason = {}, admits = {};
+  std::optional<bool> kept = {};
 
   void fields(field_list& f) {
     named_engine::fields(f);
@@ -45,6 +46,7 @@ struct kept_engine : named_engine {
     f("to", to, "where it moves");
     f("generation", generation);
     f("reason", reason, "why it cannot run");
+    f("kept", kept, "false if only its program knows how to start it");
   }
 };
 

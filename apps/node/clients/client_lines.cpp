@@ -5,6 +5,7 @@
 #include "hanse/control/control_backend.hpp"
 #include "hanse/control/spans.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
+#include "hanse/domains/history/event_content.hpp"
 #include "hanse/node/clients/program_engine.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/own_messages.hpp"

@@ -1,6 +1,7 @@
 // See plain_programs.hpp.
 #include "hanse/node/clients/plain_programs.hpp"
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/node/clients/client_lines.hpp"
 #include "hanse/node/clients/program_calls.hpp"
 #include "hanse/node/commands/json_body.hpp"
@@ -28,7 +29,9 @@ public:
                         engine_entry entry) override {
     program_ = &program;
     is_announced_ = false;
+    internal::mutex_lock guard{mutex_};
     asked_.clear();
+    guard.unlock();
     actor_ = spawn();
     answers_ = port->sink_for_answers([actor = actor_, memory = program.memory->shared_from_this()](auto& answers) {
       count_answers(answers, *memory);
@@ -96,25 +99,37 @@ private:
   /// One line at a time, so that answers need not wait for all calls.
   void write_calls() {
     if (!is_announced_) return;
-    const line_for_program line{.calls = calls_->next_line()};
-    if (!line.calls->empty()) program_->progress(message_of(line));
+    const auto turn = calls_->has_large_call() ? program_->await_turn() : memory_share::hold{};
+    if (auto calls = calls_->next_line(); !calls.empty()) write({.calls = std::move(calls)});
   }
 
   void write_answers(std::vector<answer>& answers) {
     std::vector<answer_for_program> items;
     std::size_t size = 0;
     for (auto& a : answers) {
-      const auto results = a.fault ? shared_bytes{} : take_results(host_, a);
-      items.push_back(describe_answer(a, results.view()));
+      const auto turn = has_come_in_pieces(a) ? program_->await_turn() : memory_share::hold{};
+      auto results = a.fault ? shared_bytes{} : take_results(host_, a); // also without a turn, to free its pieces
+      if (!turn) {
+        results = {};
+        a.fault = internal::lost_answer(turn.error());
+      }
       size += results.size();
+      items.push_back(describe_answer(a, std::exchange(results, {}).view()));
       if (size <= client_line_bytes && &a != &answers.back()) continue;
-      program_->progress(message_of(line_for_program{.answers = std::exchange(items, {})}));
+      write({.answers = std::exchange(items, {})});
       size = 0;
     }
   }
 
+  /// Frees the line before its message is encoded, so that a large body is in memory only twice.
+  void write(line_for_program&& line) {
+    auto message = message_of(line);
+    line = {};
+    program_->progress(std::move(message));
+  }
+
   answer_for_program describe_answer(const answer& a, byte_view results) {
-    std::unique_lock guard{mutex_};
+    internal::mutex_lock guard{mutex_};
     const auto asked = asked_.extract(a.token);
     guard.unlock();
     answer_for_program made;
@@ -157,7 +172,7 @@ private:
   expected<unit> take_call(call_of_program& call) {
     const auto id = call.id;
     auto made = make_post(call);
-    std::unique_lock guard{mutex_};
+    internal::mutex_lock guard{mutex_};
     if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
     if (asked_.size() >= client_own_calls_max) made = error{errc::queue_full, "too many calls wait for their answers"};
     const bool is_large = made && is_large_event(made->message);
@@ -226,9 +241,10 @@ private:
   caf::strong_actor_ptr answers_; ///< passes them to `actor_`, whose mailbox has no bound
   post_maker maker_;
   std::atomic<bool> is_announced_ = false;
-  std::vector<post> posts_;                           ///< of the line that is being read
-  std::mutex mutex_;                                  ///< guards the member below
-  std::unordered_map<std::uint64_t, identity> asked_; ///< the destinations of the program's open calls
+  std::vector<post> posts_; ///< of the line that is being read
+  internal::checked_mutex mutex_;
+  std::unordered_map<std::uint64_t, identity>
+      asked_ HANSE_GUARDED_BY(mutex_); ///< the destinations of the program's open calls
 };
 
 } // namespace

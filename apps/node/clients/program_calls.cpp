@@ -8,7 +8,7 @@ namespace hanse::app {
 using internal::open_request;
 
 void program_calls::attach(handler_names handlers, std::function<void()> wake) {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   program_ = {};
   program_.handlers = std::move(handlers);
   program_.wake = std::move(wake);
@@ -19,7 +19,7 @@ void program_calls::attach(handler_names handlers, std::function<void()> wake) {
 
 void program_calls::add(std::vector<inbound> messages) {
   program_port::batch batch{*port_};
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   const bool was_empty = waiting_.empty();
   for (auto& burst : messages) {
     if (burst.count == 1)
@@ -68,12 +68,18 @@ void program_calls::add_call(inbound in, compat::host_type* host) {
   waiting_.push_back({std::move(in), id, checkpoint != 0});
 }
 
+bool program_calls::has_large_call() {
+  const internal::mutex_lock guard{mutex_};
+  return !waiting_.empty() && waiting_.front().in.room;
+}
+
 std::vector<call_for_program> program_calls::next_line() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   std::vector<call_for_program> calls;
   if (program_.is_held) return calls;
   for (std::size_t size = 0; !waiting_.empty() && size <= client_line_bytes; waiting_.pop_front()) {
     auto& [in, id, is_marked] = waiting_.front();
+    if (in.room && !calls.empty()) break; // see `has_large_call`
     const auto& m = in.message;
     auto arguments = body_for_program(arguments_for_program(m), as_msgpack_);
     if (!arguments) {
@@ -105,7 +111,7 @@ std::vector<call_for_program> program_calls::next_line() {
 
 void program_calls::take(line_of_program& line) {
   program_port::batch batch{*port_};
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   if (line.begun) take_begun(*line.begun);
   for (auto& item : line.answers) take_answer(item, batch);
   if (line.started) take_started(*line.started);
@@ -154,7 +160,7 @@ void program_calls::give_back_share(const open_request& r) {
 }
 
 std::size_t program_calls::hold() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   program_.is_held = true;
   const auto unwritten =
       static_cast<std::size_t>(std::ranges::count_if(waiting_, [](const auto& c) { return c.id != 0; }));
@@ -179,19 +185,19 @@ void program_calls::abandon_up_to(std::uint64_t last) {
 }
 
 void program_calls::resume() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   program_.is_held = false;
   program_.wake();
 }
 
 void program_calls::detach() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   program_.is_held = true;
   abandon_up_to(last_written_);
 }
 
 void program_calls::end() {
-  const std::lock_guard guard{mutex_};
+  const internal::mutex_lock guard{mutex_};
   has_ended_ = true;
   abandon_up_to(UINT64_MAX);
   waiting_.clear();

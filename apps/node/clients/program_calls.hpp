@@ -2,6 +2,7 @@
 // the engine is working. docs/reference/clients.md describes the lines.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/node/clients/program_engine.hpp"
 #include "hanse/node/commands/origin_teller.hpp"
 
@@ -28,6 +29,8 @@ public:
   /// Returns the next calls for the program. The list is empty if none wait.
   std::vector<call_for_program> next_line();
 
+  bool has_large_call(); ///< whether the next line has a call that has come in pieces
+
   /// Takes the members `begun`, `started` and `answers` of a line.
   void take(line_of_program& line);
 
@@ -49,26 +52,27 @@ private:
     bool is_marked = false;
   };
 
-  void add_call(inbound in, compat::host_type* host);
-  void take_answer(answer_of_program& item, compat::host_type* host);
-  void take_begun(std::uint64_t count);
-  void take_started(std::uint64_t id);
-  std::optional<internal::open_request> close(std::uint64_t id, request_outcome outcome);
-  void give_back_share(const internal::open_request& r);
-  void abandon_up_to(std::uint64_t last);
+  void add_call(inbound in, compat::host_type* host) HANSE_REQUIRES(mutex_);
+  void take_answer(answer_of_program& item, compat::host_type* host) HANSE_REQUIRES(mutex_);
+  void take_begun(std::uint64_t count) HANSE_REQUIRES(mutex_);
+  void take_started(std::uint64_t id) HANSE_REQUIRES(mutex_);
+  std::optional<internal::open_request> close(std::uint64_t id, request_outcome outcome) HANSE_REQUIRES(mutex_);
+  void give_back_share(const internal::open_request& r) HANSE_REQUIRES(mutex_);
+  void abandon_up_to(std::uint64_t last) HANSE_REQUIRES(mutex_);
 
   node& host_;
   const std::shared_ptr<program_port> port_;
   const bool as_msgpack_;
   std::atomic<bool> has_ended_ = false;
 
-  std::mutex mutex_; ///< guards the members below
-  std::deque<waiting_call> waiting_;
-  quota<> open_shares_{2 * client_calls_max};                       ///< of the open calls that are unreliable
-  std::deque<std::pair<std::uint64_t, std::uint64_t>> checkpoints_; ///< a call's id, and its number for `reach`
-  std::uint64_t last_written_ = 0;
-  identity last_caller_;
-  std::string last_caller_text_;
+  internal::checked_mutex mutex_;
+  std::deque<waiting_call> waiting_ HANSE_GUARDED_BY(mutex_);
+  quota<> open_shares_ HANSE_GUARDED_BY(mutex_){2 * client_calls_max}; ///< of the open calls that are unreliable
+  std::deque<std::pair<std::uint64_t, std::uint64_t>>
+      checkpoints_ HANSE_GUARDED_BY(mutex_); ///< a call's id, and its number for `reach`
+  std::uint64_t last_written_ HANSE_GUARDED_BY(mutex_) = 0;
+  identity last_caller_ HANSE_GUARDED_BY(mutex_);
+  std::string last_caller_text_ HANSE_GUARDED_BY(mutex_);
 
   /// What begins anew with each program.
   struct of_program {
@@ -78,7 +82,7 @@ private:
     std::deque<credit_ptr> unbegun; ///< of the last calls without an id that were written
     std::uint64_t one_way_calls = 0;
     bool reports_begun = false, is_held = false;
-  } program_;
+  } program_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::app

@@ -1,6 +1,6 @@
 #include "hanse/node/clients/program_subscriptions.hpp"
-#include "hanse/actors/operation.hpp"
 
+#include "hanse/actors/subscription_limits.hpp"
 #include "hanse/control/requests/topics.hpp"
 
 namespace hanse::app {
@@ -15,7 +15,7 @@ constexpr std::size_t program_subscriptions_max = topic_subscriptions_max / 2;
 expected<std::uint64_t> program_subscriptions::open(node_topics& topics, subscribe_request request, time_ms now) {
   const auto holder = request.holder;
   HANSE_TRY(const auto subscription, topics.open(std::move(request))); // unlocked, or `find` would block the socket
-  const std::lock_guard lock{mutex_};
+  const internal::mutex_lock lock{mutex_};
   std::erase_if(by_number_, [&](const auto& known) {
     const bool is_idle = known.second.holder.expired() && known.second.used_ms + 2 * time_ms{topic_fetch_idle_ms} < now;
     if (is_idle) topics.unsubscribe(known.second.subscription);
@@ -34,7 +34,7 @@ expected<std::uint64_t> program_subscriptions::open(node_topics& topics, subscri
 }
 
 expected<topic_subscription> program_subscriptions::find(std::uint64_t number, time_ms now) {
-  const std::lock_guard lock{mutex_};
+  const internal::mutex_lock lock{mutex_};
   const auto found = by_number_.find(number);
   if (found == by_number_.end()) return error{errc::not_found, "no such subscription (any more): subscribe again"};
   found->second.used_ms = now;
@@ -42,7 +42,7 @@ expected<topic_subscription> program_subscriptions::find(std::uint64_t number, t
 }
 
 void program_subscriptions::close(node_topics& topics, std::uint64_t number) {
-  const std::lock_guard lock{mutex_};
+  const internal::mutex_lock lock{mutex_};
   if (const auto ended = by_number_.extract(number)) topics.unsubscribe(ended.mapped().subscription);
 }
 

@@ -3,10 +3,10 @@
 // one.
 #pragma once
 
+#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/topics.hpp"
 
 #include <map>
-#include <mutex>
 
 namespace hanse::app {
 
@@ -29,8 +29,8 @@ private:
     std::weak_ptr<void> holder; ///< see subscribe_request
   };
 
-  std::mutex mutex_;
-  std::map<std::uint64_t, entry> by_number_;
+  internal::checked_mutex mutex_;
+  std::map<std::uint64_t, entry> by_number_ HANSE_GUARDED_BY(mutex_);
 };
 
 } // namespace hanse::app

@@ -6,9 +6,9 @@
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/origin_teller.hpp"
+#include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
-#include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 namespace hanse::app {
@@ -95,6 +95,7 @@ public:
     for (const auto& [topic, subscription] : subscriptions_) parts_.topics->unsubscribe(subscription);
     const bool is_hosted = !std::exchange(has_ended_, true) && is_advertised_;
     engine_->machine()->pause();
+    awaits_memory_ = false;
     if (is_hosted && turn_ == turn::message && !is_node_ending) undo_open_turn();
     if (turn_ != turn::none) engine_->machine()->close();
     lock.unlock();
@@ -128,7 +129,9 @@ private:
       return program_turns_actor::behavior_type{
           [this](tick_atom) {
             const std::lock_guard lock{mutex_};
-            begin_turn();
+            if (!std::exchange(awaits_memory_, false)) return begin_turn();
+            const auto turn = program_->await_turn(); // after an error, the message goes anyway
+            give_message();
           },
           [this, self](stop_atom, const caf::error&) {
             const std::lock_guard lock{mutex_};
@@ -140,6 +143,7 @@ private:
   }
 
   void undo_open_turn() {
+    awaits_memory_ = false;
     if (std::exchange(turn_, turn::none) == turn::none) return;
     port->calls.take(request_, request_outcome::failed);
     undo_subscriptions(false);
@@ -157,13 +161,15 @@ private:
   void give_turn(message_turn given) {
     turn_ = turn::message;
     given.origin = origins_.news_of(given.from, given.from == id_ ? host_.id() : message_.peer);
-    program_->progress(message_of(turn_line<message_turn>{std::move(given)}));
+    auto line = message_of(turn_line<message_turn>{std::move(given)}); // frees a large body before it is copied again
+    program_->progress(std::move(line));
   }
 
   bool is_event() const { return !message_.peer && message_.message.destination != id_; }
 
   void begin_turn() {
     while (turn_ == turn::none && is_started_ && !is_held_ && !has_ended_) {
+      message_.message.body = {}; // or an idle engine would keep its last message
       auto next = engine_->machine()->begin_next();
       if (!next) return;
       message_ = *std::move(next);
@@ -185,18 +191,26 @@ private:
         continue;
       }
       if (!open_request()) continue;
-      message_turn line{.from = m.source, .protocol = m.protocol, .msgpack = to_bytes(body)};
-      if (m.destination != id_) line.to = m.destination;
-      if (m.kind != message_kind::ask) line.one_way = true;
-      if (is_event()) line.is_event = true;
-      if (const auto terms = terms_.find(m.destination); is_event() && terms != terms_.end())
-        line.handlers = terms->second.handlers;
-      if (m.source == host_.id()) line.by_operator = true;
-      line.deadline = deadline_of(message_, host_.services());
-      if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler))
-        bring(line, call->key);
-      give_turn(std::move(line));
+      turn_ = turn::message;
+      // The thread that reads must not wait for memory, because its last line may hold it.
+      awaits_memory_ = body.size() > body_size_max && program_->memory->is_bounded();
+      awaits_memory_ ? compat::anon_send(actor_, tick_atom_v) : give_message();
     }
+  }
+
+  void give_message() {
+    const auto& m = message_.message;
+    const auto body = arguments_for_program(m);
+    message_turn line{.from = m.source, .protocol = m.protocol, .msgpack = to_bytes(body)};
+    if (m.destination != id_) line.to = m.destination;
+    if (m.kind != message_kind::ask) line.one_way = true;
+    if (is_event()) line.is_event = true;
+    if (const auto terms = terms_.find(m.destination); is_event() && terms != terms_.end())
+      line.handlers = terms->second.handlers;
+    if (m.source == host_.id()) line.by_operator = true;
+    line.deadline = deadline_of(message_, host_.services());
+    if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler)) bring(line, call->key);
+    give_turn(std::move(line));
   }
 
   /// Returns false if the request is refused for being late. Under overload, most are, and a turn through the program
@@ -606,6 +620,7 @@ private:
   std::map<identity, subscription_terms> terms_;    ///< by topic
   std::set<identity> interrupted_;                  ///< topics whose subscriptions the next commit resumes
   std::map<identity, subscription_change> changes_; ///< by topic
+  bool awaits_memory_ = false;                      ///< the program has not got the large message of the open turn yet
   bool is_started_ = false, is_held_ = false, has_ended_ = false, refuses_late_ = false;
   const program_turns_actor actor_; ///< last, because it uses the others
 };

@@ -1,7 +1,7 @@
 #include "hanse/node/life/memory_guard.hpp"
 
+#include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/base/machine.hpp"
-#include "hanse/crypto/internal/large_buffers.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
 #include <fcntl.h>
@@ -13,7 +13,6 @@
 #include <array>
 #include <condition_variable>
 #include <ctime>
-#include <fstream>
 #include <new>
 #include <tuple>
 
@@ -54,12 +53,6 @@ bool could_map(std::size_t size) {
   ::_exit(1);
 }
 
-std::uint64_t memory_in_use() {
-  std::uint64_t mapped = 0, resident = 0, of_files = 0;
-  std::ifstream{"/proc/self/statm"} >> mapped >> resident >> of_files;
-  return (resident - of_files) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-}
-
 } // namespace
 
 void end_when_memory_runs_out(const std::filesystem::path& log_file) {
@@ -76,18 +69,16 @@ void end_if_memory_has_run_out() {
 
 std::jthread watch_memory(std::uint64_t bound, std::function<void(const error&)> on_excess) {
   if (bound / (usable_cores() + 4) < ample_bytes_per_thread) ::mallopt(M_MMAP_THRESHOLD, mapped_block_min);
+  internal::set_process_memory_bound(bound);
   return std::jthread{[bound, on_excess = std::move(on_excess)](const std::stop_token& stop) {
     std::mutex mutex;
     std::unique_lock lock{mutex};
     std::condition_variable_any pause;
     while (!pause.wait_for(lock, stop, memory_look_interval, [&stop] { return stop.stop_requested(); })) {
-      if (memory_in_use() <= bound) continue;
-      internal::free_spare_buffers();
-      ::malloc_trim(0);
-      if (const auto used = memory_in_use(); used > bound)
-        return on_excess({errc::table_full, "the node uses " + std::to_string(used) +
-                                                " bytes of memory, so it ends; raise limits.memory_bytes, which is " +
-                                                std::to_string(bound)});
+      if (internal::has_memory_for(0)) continue;
+      return on_excess({errc::table_full, "the node uses " + std::to_string(internal::memory_in_use()) +
+                                              " bytes of memory, so it ends; raise limits.memory_bytes, which is " +
+                                              std::to_string(bound)});
     }
   }};
 }

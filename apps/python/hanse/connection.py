@@ -24,6 +24,7 @@ from .values import msgpack, utf8
 Line = dict[str, Any]
 
 MESSAGE_BYTES_MAX = 80 << 20  # the node refuses longer frames
+FRAMING_BYTES = 1024  # more than a message has around its one item
 FRAMES_REQUEST = b'{"command":"frames"}\n'
 LENGTH = struct.Struct(">I")  # begins a frame
 # This package sends only commands and arguments that it knows, so a node that refuses one of them is older.
@@ -95,6 +96,7 @@ class Connection:
         self._numbers = itertools.count(1)
         self.failure: Error | None = None  # why it is closed
         self.closed: asyncio.Future[None] = self._loop.create_future()  # done after all its channels
+        self._frame_bytes_max = MESSAGE_BYTES_MAX  # a node with a bound on memory announces less
         self._has_frames = False  # until then, nothing is sent: an older node would look for lines in a frame
         with contextlib.suppress(OSError):  # `_read` gets the node's last words
             self._socket.send(FRAMES_REQUEST, socket.MSG_NOSIGNAL)
@@ -106,7 +108,7 @@ class Connection:
         if self.failure:
             raise self.failure
         channel = Channel(next(self._numbers), self._loop.create_future(), progress)
-        line = encode({**request, "channel": channel.number})
+        line = self.checked(encode({**request, "channel": channel.number}))
         try:
             copy = None if file is None else os.dup(file)
         except OSError as e:
@@ -114,6 +116,13 @@ class Connection:
         self._channels[channel.number] = channel
         self.write(line, copy)
         return channel
+
+    def checked(self, encoded: bytes) -> bytes:
+        """Raises "too_long" for a message, or an item of one, that would make the node end the connection."""
+        if len(encoded) > self._frame_bytes_max - FRAMING_BYTES:
+            raise BadValue("too_long", f"this node takes messages of up to {self._frame_bytes_max >> 20} MiB from its programs; "
+                                       "store larger data with put(), or raise limits.memory_bytes")
+        return encoded
 
     def cancel(self, channel: Channel) -> None:
         """Asks the node to end a request. `channel.ended` says when it has."""
@@ -219,6 +228,7 @@ class Connection:
             reply = json.loads(line.decode())
             if not reply["ok"]:
                 return self.close(error_in(reply))
+            self._frame_bytes_max = reply["result"].get("frame_bytes_max", MESSAGE_BYTES_MAX)
         except (ValueError, TypeError, KeyError):
             return self.close(Error("bad_value", "the program at the socket is no node; name a node's client.sock"))
         self._input = rest

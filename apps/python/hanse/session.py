@@ -98,7 +98,7 @@ class Session:
     def add(self, kind: str, item: Line) -> None:
         """Adds an item to the next line, which is sent at the end of this turn of the event loop."""
         if len(item.get("msgpack", b"")) > OWN_LINE_BYTES and not self._is_closed:
-            line = encode({"channel": self.channel.number, kind: [item]})
+            line = self.connection.checked(encode({"channel": self.channel.number, kind: [item]}))
             self.flush()
             return self.connection.write(line)
         text = encode(item)

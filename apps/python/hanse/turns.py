@@ -46,7 +46,7 @@ class Turn:
         self.flush()
 
     def add(self, step: Line) -> None:
-        self._add_encoded(encode(step))
+        self._add_encoded(self.session.connection.checked(encode(step)))
 
     def _add_encoded(self, text: bytes) -> None:
         if self._size + len(text) > LINE_BYTES:

@@ -49,16 +49,18 @@ class Client:
 
 
 @unittest.skipIf(is_sanitized(), "a sanitizer needs more memory than the bound")
-class Bound(NodeTest):
+class BoundNode(NodeTest):
+    bound = BOUND
+
     async def asyncSetUp(self) -> None:
         await super().asyncSetUp()
-        self.node = await self.start(limits={"memory_bytes": BOUND}, **PUBLIC)
+        self.node = await self.start(limits={"memory_bytes": self.bound}, **PUBLIC)
         self.pid = (await self.node.status())["pid"]
 
     async def asyncTearDown(self) -> None:
         await self.shell("node", "status")
         status = dict(line.split(":") for line in pathlib.Path(f"/proc/{self.pid}/status").read_text().splitlines())
-        self.assertLess(int(status["VmHWM"].split()[0]) - int(status["RssFile"].split()[0]) << 10, BOUND)
+        self.assertLess(int(status["VmHWM"].split()[0]) - int(status["RssFile"].split()[0]) << 10, self.bound)
 
     async def open_socket(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/control.sock")
@@ -78,6 +80,8 @@ class Bound(NodeTest):
         await self.node.remote(engine.identity, "reports/1.0").report(1)
         return engine.identity
 
+
+class Bound(BoundNode):
     async def test_many_subscribers_that_read_late_get_their_events(self) -> None:
         await (await (await self.node.create_domain("lab")).topic("news")).keep()
         client = await self.client()
@@ -101,8 +105,9 @@ class Bound(NodeTest):
 
     async def test_a_client_that_stalls_within_a_large_message_gives_way(self) -> None:
         stalled, waiting = await self.client(), await self.client()
-        stalled.writer.write((20 * MIB).to_bytes(4) + bytes(MIB))
-        await stalled.writer.drain()
+        for client in (stalled, await self.client()):
+            client.writer.write((15 * MIB).to_bytes(4) + bytes(MIB))
+            await client.writer.drain()
         began = time.monotonic()
         waiting.say(command="status", padding=bytes(MIB))
         await self.shell("node", "status")
@@ -180,6 +185,85 @@ class Bound(NodeTest):
         reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
         self.addCleanup(writer.transport.abort)
         self.assertEqual(json.loads(await asyncio.wait_for(reader.readline(), 10))["error"]["code"], "table_full")
+
+
+class LeastBound(BoundNode):
+    bound = 64 * MIB
+
+    async def test_large_calls_and_answers_in_all_directions_at_once_arrive_or_are_refused(self) -> None:
+        class Stored:
+            def __init__(self, context: hanse.Context):
+                pass
+
+            def echo(self, caller: str, text: bytes) -> int:
+                return len(text)
+
+        class Plain:
+            def echo(self, caller: str, text: bytes) -> bytes:
+                return text
+
+        others = [await self.start(name, **PUBLIC) for name in "bc"]
+        await self.meet(self.node, *others)
+        programs = [await self.connect() for _ in range(3)]
+        engines = [await p.engine("echo/1.0")(Plain) for p in programs + others]
+        engines += [await p.durable_engine("echo/1.0", name=f"stored-{n}")(Stored) for n, p in enumerate(programs)]
+        text = bytes(5_000_000)
+        calls = [p.remote(e.identity, "echo/1.0", timeout=120).echo(text) for p in programs + others for e in engines]
+        outcomes = {o.code if isinstance(o, hanse.Error) else o in (text, len(text)) for o in await asyncio.gather(*calls, return_exceptions=True)}
+        self.assertEqual(outcomes - {"in_doubt", "queue_full"}, {True})
+
+    async def test_idle_durable_engines_keep_no_copy_of_their_last_message(self) -> None:
+        class Stored:
+            def __init__(self, context: hanse.Context):
+                pass
+
+            def take(self, caller: str, text: bytes) -> int:
+                return len(text)
+
+        for n in range(14):
+            engine = await self.node.durable_engine("depot/1.0", name=f"stored-{n}")(Stored)
+            self.assertEqual(await self.node.remote(engine.identity, "depot/1.0").take(bytes(5_000_000)), 5_000_000)
+
+    async def test_clients_that_pause_before_large_answers_give_way(self) -> None:
+        reports = await self.reports_elsewhere()
+        call = {"to": reports, "protocol": "reports/1.0", "timeout_ms": 60_000, "msgpack": msgpack.packb(["report", 4_000_000])}
+        for _ in range(3):
+            client = await self.client()
+            client.say(command="host_engine", msgpack=True, channel=1)
+            await client.hear()
+            client.say(channel=1, calls=[{"id": number, **call} for number in range(1, 9)])
+        await asyncio.sleep(3)
+        self.assertEqual(len(await self.node.remote(reports, "reports/1.0", timeout=60).report(4_000_000)), 4_000_000)
+
+    async def test_a_result_that_the_node_would_not_read_fails_only_its_call(self) -> None:
+        class Stored:
+            def __init__(self, context: hanse.Context):
+                pass
+
+            report = Reports.report
+
+        for engine in (await self.node.engine("reports/1.0")(Reports), await self.node.durable_engine("reports/1.0", name="stored")(Stored)):
+            reports = self.node.remote(engine.identity, "reports/1.0")
+            self.assertIn("up to 8 MiB", str(await self.error_of(reports.report(20 * MIB))))
+            self.assertEqual((await self.error_of(reports.report(bytes(20 * MIB)))).code, "too_long")
+            self.assertEqual(await reports.report(1), b"\0")
+
+    async def test_the_values_of_a_domain_outgrow_the_bound_and_survive_a_restart(self) -> None:
+        writer = await self.start("b")
+        written = await writer.create_domain("lab")
+        lab = await self.node.join(written.ticket)
+        count = 5000
+        for first in range(0, count, 50):
+            await asyncio.gather(*(written.set(f"{n:04}", bytes([n % 256]) * 16_000) for n in range(first, first + 50)))
+        async with asyncio.timeout(120):
+            while len(await lab.keys()) < count:
+                await asyncio.sleep(0.5)
+        await self.asyncTearDown()
+        await self.node.stop()
+        await self.node
+        self.pid = (await self.node.status())["pid"]
+        self.assertEqual(len(await lab.keys()), count)
+        self.assertEqual(await lab.get_bytes("4999"), bytes([4999 % 256]) * 16_000)
 
 
 if __name__ == "__main__":
