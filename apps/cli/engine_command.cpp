@@ -110,7 +110,8 @@ std::string shown_number(const failed_message& m) {
 
 std::string body_in(const failed_message& m) {
   if (m.key) return "holds the object \"" + printable(*m.key) + "\"; " + tries_in(m);
-  return m.body ? printable(to_line(*m.body)) : std::to_string(m.size_bytes.value_or(0)) + " bytes";
+  if (!m.size_bytes) return "";
+  return m.body ? printable(to_line(*m.body)) : std::to_string(*m.size_bytes) + " bytes";
 }
 
 void print_failed_messages(command_context& c, const engine_set_aside_request::reply& answer) {
@@ -232,7 +233,7 @@ void engine_restore(command_context& c, const engine_move_options& o) {
 
 /// Such an engine has its key and data at the node, whether its program runs or not.
 bool is_kept_for_program(const kept_engine& e) {
-  return e.type.empty() && (e.state == "running" || e.state == "stopped");
+  return e.type.empty() && e.kept != false && (e.state == "running" || e.state == "stopped");
 }
 
 constexpr const char* engine_help = "The name or identity of an engine of the node";
@@ -296,7 +297,7 @@ void add_commands_for_engine_life(CLI::App& e, command_context& context) {
   deleting.add_flag("--force", deletion.force,
                     "Even if it has undelivered messages or dead letters, which are then lost");
 
-  add_question<stored_engines_request>(e, context, "list", "List the engines that a node keeps, also stopped ones",
+  add_question<stored_engines_request>(e, context, "list", "List a node's engines that have names, also stopped ones",
                                        "hanse engine list", "list the engines", print_stored_engines);
 
   auto [admits, asked] = about_engine<engine_admits_request>(

@@ -192,6 +192,10 @@ void examine_durable_engines(const node_parts& n, node_findings& findings) {
     const auto* const advice = "See `hanse engine failed`, then retry or drop each of them.";
     if (e.has_dead_letters)
       findings.push_back(finding("messages", false, e.name + " has dead letters", advice, e.name));
+    if (e.refused_events != 0)
+      findings.push_back(as_hint(
+          finding("refused", false, std::format("the rule of {} has refused {} events", e.name, e.refused_events),
+                  "See `hanse engine failed`. Change the rule and retry them, or drop them.", e.name)));
     if (e.has_skipped_events)
       findings.push_back(
           as_hint(finding("messages", false, e.name + " has ignored events that none of its handlers takes",
@@ -290,14 +294,12 @@ void examine_peers(const std::vector<peer_info>& peers, node_findings& findings)
 /// Reports the links that send small packets, because their paths drop large ones.
 void examine_paths(const node_parts& n, const std::vector<peer_info>& peers, node_findings& findings) {
   for (const auto& p : peers) {
-    const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(n.node->services().gauge_of(p.id));
-    if (!gauge || !gauge->sends_small_packets) continue;
+    const auto host = operate::host_with_small_packets(*n.node, p.id);
+    if (!host) continue;
     const auto name = shown_name(p);
-    findings.push_back(
-        as_note(finding("mtu", false,
-                        "the path to " + name + " (" + gauge->ends().remote.host +
-                            ") drops large packets, so this node sends small ones",
-                        "Let ICMP pass on that path, or lower the MTU of the route to that address.", name)));
+    findings.push_back(as_note(finding(
+        "mtu", false, "the path to " + name + " (" + *host + ") drops large packets, so this node sends small ones",
+        "Let ICMP pass on that path, or lower the MTU of the route to that address.", name)));
   }
 }
 

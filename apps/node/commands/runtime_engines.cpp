@@ -13,6 +13,7 @@
 #include "hanse/node/moves/runtime_moves.hpp"
 #include "hanse/node/objects/failed_messages.hpp"
 #include "hanse/node/objects/object_reports.hpp"
+#include "hanse/node/objects/refused_ranges.hpp"
 #include "hanse/text/json/body_text.hpp"
 
 namespace hanse::app {
@@ -44,7 +45,7 @@ expected<engine_record> record_of(engine_host& h, const std::string& text) {
 expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<key_pair> signer = {}) {
   if (e.place == engine_place::here) { // otherwise its callers wait for the copy that has left
     if (auto own = h.keys().key_of(e)) signer = *std::move(own);
-    HANSE_CHECK(internal::end_with_last_answers(h.node(), e.id, signer));
+    HANSE_CHECK(operate::end_with_last_answers(h.node(), e.id, signer));
     if (spread_of(h.node(), e.id)) h.deleted_siblings().insert(e.id);
   }
   e.place = engine_place::gone;
@@ -53,7 +54,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
   for (const auto& child : children ? *children : std::vector<identity>{}) {
     HANSE_TRY(const auto record, record_of(h, to_string(child)));
     if (record.place == engine_place::here && !record.is_configured)
-      HANSE_CHECK(delete_for_good(h, record, internal::key_of_child(h.node(), e.id, child)));
+      HANSE_CHECK(delete_for_good(h, record, operate::key_of_child(h.node(), e.id, child)));
   }
   HANSE_CHECK(complete_move(h, e.id));
   forget_replaced_states(h.node(), e.id);
@@ -244,6 +245,13 @@ expected<stored_engines_request::reply> list_stored_engines(const node_parts& n,
     if (const auto access = operate::access_of(*n.node, h->rules_of(e), id, e.serves))
       list.back().admits = rule_in_words(access->get(), name_of);
   }
+  HANSE_TRY(const auto running, n.node->local_engines());
+  for (const auto& e : running)
+    if (!e.name.empty() && !std::ranges::contains(list, e.id, &kept_engine::id)) {
+      list.push_back({{e.id, e.name}, e.type, "running"});
+      list.back().admits = rule_in_words(e.access.get(), name_of);
+      list.back().kept = false;
+    }
   return stored_engines_request::reply{std::move(list)};
 }
 
@@ -327,14 +335,16 @@ expected<engine_object_request::reply> engine_object(guarded_engines& engines, c
   return show_object(host, e.id, r);
 }
 
-/// `Decide` is send_again or drop_given_up.
-template <auto Decide>
-expected<named_engine> decide_on_given_up(guarded_engines& engines, const numbered_dead_letter& r) {
+/// Retries or drops a dead letter with `Decide`, or refused events with `DecideOnRefused`.
+template <auto Decide, auto DecideOnRefused>
+expected<named_engine> decide_on_given_up(const node_parts& n, guarded_engines& engines,
+                                          const numbered_dead_letter& r) {
   auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, r.engine));
-  auto& host = h->node();
   h.reset(); // it may wait for the end of the engine's open turn
-  HANSE_CHECK(Decide(host, e.id, r.number));
+  HANSE_TRY(const auto refused, refused_events_of(*n.node, e.id));
+  const auto events = std::ranges::find(refused, r.number, &internal::refused_events::number);
+  HANSE_CHECK(events != refused.end() ? DecideOnRefused(n, e.id, *events) : Decide(*n.node, e.id, r.number));
   return named_engine{e.id, e.name};
 }
 
@@ -355,8 +365,8 @@ command_table engine_commands(const node_parts& n, guarded_engines& engines) {
           serve<engine_waiting_request>(engine_waiting, engines),
           serve<engine_object_request>(engine_object, engines),
           serve<engine_set_aside_request>(engine_set_aside, engines),
-          serve<engine_retry_request>(decide_on_given_up<send_again>, engines),
-          serve<engine_drop_request>(decide_on_given_up<drop_given_up>, engines)};
+          serve<engine_retry_request>(decide_on_given_up<send_again, retry_refused>, n, engines),
+          serve<engine_drop_request>(decide_on_given_up<drop_given_up, drop_refused>, n, engines)};
 }
 
 } // namespace hanse::app

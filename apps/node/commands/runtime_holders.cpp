@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t holdings_listed_max = 1000; ///< their list fits a message to an operator's node
 
 /// What has no size comes first, by its amount.
-double part_of_capacity(const internal::holding& h) {
+double part_of_capacity(const operate::holding& h) {
   return static_cast<double>(h.amount) / static_cast<double>(std::max<std::size_t>(h.size, 1));
 }
 
@@ -25,7 +25,7 @@ expected<std::map<identity, std::string>> names_known_to(node& n) {
 }
 
 /// Finds a holder by its identity, by the beginning of that, or by its name.
-expected<identity> find_holder(const std::string& text, const std::vector<internal::holding>& all,
+expected<identity> find_holder(const std::string& text, const std::vector<operate::holding>& all,
                                std::map<identity, std::string>& names) {
   std::set<identity> found;
   for (const auto& h : all)
@@ -39,12 +39,12 @@ expected<identity> find_holder(const std::string& text, const std::vector<intern
 expected<holders_request::reply> holders(const node_parts& n, const holders_request& r) {
   if (r.drop == "") return error{errc::bad_value, "drop: expected the name or the identity of a holder"};
   HANSE_TRY(auto names, names_known_to(*n.node));
-  HANSE_TRY(auto all, internal::holdings_of(*n.node));
+  HANSE_TRY(auto all, operate::holdings_of(*n.node));
   holders_request::reply reply;
   if (r.drop) {
     HANSE_TRY(const auto holder, find_holder(*r.drop, all, names));
-    HANSE_CHECK(internal::drop_holdings(*n.node, holder));
-    HANSE_TRY(all, internal::holdings_of(*n.node));
+    HANSE_CHECK(operate::drop_holdings(*n.node, holder));
+    HANSE_TRY(all, operate::holdings_of(*n.node));
     std::erase_if(all, [&](const auto& h) { return h.holder != holder; });
     reply.dropped = holder;
   }

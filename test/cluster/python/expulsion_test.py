@@ -78,6 +78,14 @@ class Partners(NodeTest):
 
 
 class Expulsions(Partners):
+    async def run_restored(self) -> None:
+        restored = subprocess.Popen(self.command("node", "run", self.folder / "restored/config.json"), stdout=subprocess.PIPE,
+                                    stderr=subprocess.DEVNULL)
+        self.enterContext(restored)
+        self.addCleanup(restored.terminate)
+        assert restored.stdout
+        await asyncio.to_thread(restored.stdout.readline)
+
     async def test_the_old_invitation_ends_at_every_introducer_and_stays_ended_after_a_restore(self) -> None:
         first_key = (self.folder / "lab.psk").read_text()
         await self.shell("node", "backup", self.folder / "backup")
@@ -97,13 +105,37 @@ class Expulsions(Partners):
             await self.nodes[name].stop()
         (self.folder / "lab.psk").write_text(first_key)
         await self.shell("node", "restore", self.folder / "backup", self.folder / "restored")
-        restored = subprocess.Popen(self.command("node", "run", self.folder / "restored/config.json"), stdout=subprocess.PIPE,
-                                    stderr=subprocess.DEVNULL)
-        self.enterContext(restored)
-        self.addCleanup(restored.terminate)
-        assert restored.stdout
-        await asyncio.to_thread(restored.stdout.readline)
+        await self.run_restored()
         self.assertEqual(await self.invite("restored"), invitation)
+
+    async def test_an_introducer_that_was_away_takes_back_what_it_has_admitted_by_the_ended_invitation(self) -> None:
+        await self.nodes["b"].stop()
+        await self.shell("domain", "expel", "lab", "c")
+        invitation = await self.invite()
+        await self.nodes["a"].stop()
+        await self.nodes["c"].stop()
+        await self.nodes["b"]
+        await self.start("d")
+        await self.shell("domain", "join", self.invitation, "--timeout", "60000", at="d")
+        engine = await self.spawn("sums", {"members_of": "lab"}, at="b")
+        await self.settles(self.outcome, [7], engine, "d")
+        await self.nodes["a"]
+        await self.settles(self.outcome, "permission_denied", engine, "d")
+        await self.settles(self.count_members, 2, "a")
+        self.assertEqual([await self.invite(name) for name in "ab"], [invitation] * 2)
+
+    async def test_a_restore_repeats_an_expulsion_that_no_other_member_knows_of(self) -> None:
+        engine = await self.spawn("sums", {"members_of": "lab"})
+        await self.shell("node", "backup", self.folder / "backup")
+        for name in "bc":
+            await self.nodes[name].stop()
+        await self.shell("domain", "expel", "lab", "c")
+        await self.nodes["a"].stop()
+        await self.shell("node", "restore", self.folder / "backup", self.folder / "restored")
+        await self.run_restored()
+        await self.nodes["c"]
+        await self.settles(self.count_members, 2, "restored")
+        await self.settles(self.outcome, "permission_denied", engine)
 
     async def test_the_entries_of_the_expelling_node_end_and_those_of_others_are_named(self) -> None:
         listing = await self.spawn("listing", {"identities": [self.ids["c"]]})
@@ -116,6 +148,7 @@ class Expulsions(Partners):
 
         self.assertEqual((await self.ask("domain", "expel", "lab", "c"))["ended_entries"], ["the rule of listing"])
         self.assertEqual(await self.outcome(listing), "permission_denied")
+        self.assertEqual([e["admits"] for e in (await self.ask("engine", "list"))["engines"] if e["name"] == "listing"], ["its own node"])
         await self.settles(self.outcome, "permission_denied", among)
         self.assertEqual(await self.outcome(foreign), [7])
         [entry] = await self.findings("expelled", "b")
@@ -217,7 +250,67 @@ class Names(Partners):
         self.assertEqual((await self.ask("send", "sums", *ADD, "--expect-reply"))["destination"], moving)
 
 
+class Tickets(Partners):
+    async def known_at(self, at: str) -> set[str]:
+        return {p["name"] for p in (await self.ask("peers", at=at))["peers"]}
+
+    async def test_a_ticket_reveals_no_member_until_its_holder_is_added(self) -> None:
+        public = await self.spawn("public", {"anybody": True}, at="b")
+        outsider = await self.start("d")
+        await outsider.add((await self.nodes["a"].status())["ticket"])
+        await self.start("e")
+        await self.shell("domain", "join", self.invitation, at="e")
+        nobody = (await self.ask("id", "new", "--no-passphrase", "--out", self.folder / "nobody.key"))["identity"]
+        await self.shell("ping", nobody, "--timeout", "3000", at="d", fails=True)  # which asks for the nodes near it
+        await self.shell("domain", "find", nobody, "--timeout", "3000", at="d", fails=True)
+        self.assertEqual(await self.known_at("d"), {"a"})
+        await self.settles(self.outcome, [7], public, "d")
+        await self.shell("add", (await outsider.status())["identity"])
+        await self.settles(self.known_at, {"a", "b", "c", "e"}, "d")
+
+
 class Refusals(Partners):
+    async def test_events_that_a_rule_has_refused_can_be_retried_once_it_admits_their_publisher(self) -> None:
+        class Subscriber(Orders):
+            def __init__(self, context: hanse.Context):
+                super().__init__(context)
+                context.subscribe("news", 1000, handlers=["place"])
+
+        async def subscribe(callers: dict[str, Any]) -> hanse.Engine:
+            return await self.nodes["a"].durable_engine("orders/1.0", name="orders", callers=callers)(Subscriber)
+
+        async def numbers() -> list[int]:
+            return list(await self.nodes["a"].remote("orders").numbers())
+
+        async def failed() -> list[dict[str, Any]]:
+            return list((await self.ask("engine", "failed", "orders"))["messages"])
+
+        topics = {name: await (await node.domain("lab")).topic("news") for name, node in self.nodes.items()}
+        await topics["a"].keep()
+        await subscribe({"identities": [self.ids["b"]]})
+        for number in range(100):
+            await topics["c"].publish("place", number)
+        await topics["b"].publish("place", 100)
+        await self.settles(numbers, [100])
+        await self.settles(self.count_findings, 1, "the rule of orders has refused 100 events")
+        await self.restart("a")
+        await subscribe({"identities": [self.ids["b"]]})
+        [refused] = await failed()
+        self.assertEqual(refused["source"], self.ids["c"])
+        self.assertIn("still refuses 100", await self.shell("engine", "retry", "orders", refused["number"], fails=True))
+        await subscribe({"members_of": "lab"})
+        await self.shell("engine", "retry", "orders", refused["number"])
+        await self.settles(numbers, [100, *range(100)])
+        self.assertEqual(await failed(), [])
+
+    async def count_findings(self, text: str) -> int:
+        return sum(text in f for f in await self.findings("refused"))
+
+    async def test_engine_list_shows_the_rule_of_a_program_that_the_node_does_not_keep(self) -> None:
+        await self.nodes["a"].engine("inbox/1.0", name="inbox")(object())
+        [listed] = [e for e in (await self.ask("engine", "list"))["engines"] if e["name"] == "inbox"]
+        self.assertEqual(listed["admits"], "added peers (default)")
+
     async def test_both_ends_name_a_refused_one_way_message_and_the_remedy_works(self) -> None:
         stranger = await self.start("d")
         who = (await stranger.status())["identity"]
@@ -238,7 +331,8 @@ class Refusals(Partners):
         hidden = await (await self.start("hidden", **settings)).status()
         await self.shell("add", hidden["ticket"])
         await self.shell("ping", hidden["identity"], "--timeout", "3000", fails=True)
-        [here], [there] = await self.findings("refused", "relay"), await self.findings("refused")
+        [there] = await self.findings("refused")
+        [here] = [f for f in await self.findings("refused", "relay") if self.ids["a"] in f]  # b and c may dial it, too
         self.assertRegex(here, f"to relay.*{self.ids['a']}.*{hidden['identity']}.*hanse add")
         self.assertRegex(there, f"{relay['identity']}.*to relay.*hanse add")
 
