@@ -7,6 +7,7 @@ released=$(cd "$(dirname "$0")" && pwd)
 version=$4
 ln -s "$3" diary.so
 tar --no-same-owner -xpf "$released/data-$version.tar.gz"
+cp lab.psk old.psk
 
 # The nodes start an hour after the data was written, when no lease has ended.
 printf '#!/bin/sh\nCLOCK_AHEAD_S=%s LD_PRELOAD=%s exec %s "$@"\n' $(($(cat written_at) + 3600 - $(date +%s))) "$2" "$hanse" >soon
@@ -98,11 +99,13 @@ if [ -f bank.engine ]; then
   until_says 'deposit;withdrawal;' on a engine get bank entries
 fi
 
-# A newcomer joins by the old ticket and gets the old history, events and content.
+# The member that was expelled has the old key, so that has ended. A newcomer gets the old history, events and content.
 joins() { # joins NODE TICKET_OR_FILE
   new_nodes '' "$1"
   meets "$1" a
-  on "$1" domain join "$2" --psk-file lab.psk >/dev/null
+  until_says hinvite1 on a domain invite lab
+  refused 'an expulsion has ended it' on "$1" domain join "$2" --psk-file old.psk
+  on "$1" domain join "$(on a domain invite lab)" >/dev/null
   # The new form has no values in its history, so a short one needs no archive.
   [ -f scan.event ] || until_says '"archives_taken": 1' on "$1" --json domain status lab
   on "$1" domain put lab newcomer "$1" >/dev/null

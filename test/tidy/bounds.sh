@@ -10,7 +10,7 @@ found=$(find protocols transport domains actors -name '*.hpp' -print0 | sort -z 
   { gsub(/ *HANSE_GUARDED_BY\([a-z_]+\)/, "") }
   /^ +struct \{/ { in_group = 1 } # the fields of an unnamed struct count, too
   /^ +\}/ { in_group = 0 }
-  /^ +(mutable )?(std::unique_ptr<)?(std::(unordered_|multi)*(map|set|deque|vector|list|queue)<.*>|table) [a-z_]+( *=.*|\{.*)?;/ {
+  /^ +(mutable )?(std::unique_ptr<)?(std::(pmr::)?(unordered_|multi)*(map|set|deque|vector|list|queue)<.*>|table) [a-z_]+( *=.*|\{.*)?;/ {
     sub(/;.*/, ""); sub(/( =|\{).*/, "")
     n = split($0, word, " ")
     if (in_group || word[n] ~ /_$/) print FILENAME, word[n]

@@ -294,7 +294,7 @@ void town::act(std::size_t first, std::size_t end, bool with_work) {
   }
 }
 
-/// An engine's position in a topic names all publishers, so it is no trace.
+/// An engine's position in a topic and its ranges of refused events name publishers, so they are no trace.
 void town::look_at_disks() {
   for (const auto& e : p.engines) {
     if (!e.is_durable || !p.is_closed(e)) continue;
@@ -302,6 +302,7 @@ void town::look_at_disks() {
       const auto row = std::string{as_text(key)}.append(as_text(value));
       const auto kind = row.at(identity::size_bytes);
       if (row.find(as_text(id(e.name).wire())) != 0 || kind == static_cast<char>(internal::row_kind::cursor)) continue;
+      if (row.substr(identity::size_bytes).starts_with(internal::row_key(internal::row_kind::index, "\xfa"))) continue;
       ++seen.evidence["a closed engine stores a row"];
       for (const auto* name : {"own", "node outsider"})
         if (row.find(as_text(id(name).wire())) != row.npos)
