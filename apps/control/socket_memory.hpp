@@ -84,8 +84,9 @@ struct socket_memory : std::enable_shared_from_this<socket_memory> {
   /// Waits until a reply of `size` bytes may go into its client's outbox. Error: `in_doubt` if it has to be dropped.
   expected<unit> admit_reply(std::size_t size);
 
-  std::size_t message_cost_max = SIZE_MAX; ///< of one message, while it is parsed
-  std::size_t clients_max = SIZE_MAX;      ///< of each socket
+  std::size_t message_cost_max = SIZE_MAX;                                     ///< of one message, while it is parsed
+  std::size_t clients_max = SIZE_MAX;                                          ///< of each socket
+  bool (*has_memory_for)(std::size_t size) = [](std::size_t) { return true; }; ///< in the whole process
 
   /// Messages that are being read or written. Only their own client can hold them up, so others wait for this share.
   memory_share in_transit;

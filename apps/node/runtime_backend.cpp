@@ -1,6 +1,7 @@
 #include "hanse/node/runtime_backend.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/node/commands/command_waits.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
@@ -72,6 +73,7 @@ expected<unit> runtime_backend::start_engines(node& n) {
 expected<unit> runtime_backend::open(node& n, bool has_sockets) {
   node_ = &n;
   HANSE_TRY(parts_, n.parts());
+  memory->has_memory_for = internal::has_memory_for;
   memory->fit_into(config_.limits.memory_bytes, {n.core()->services, &n.services().unsent_answer_bytes});
   life_.set_ready(true);
   if (!has_sockets) return ok();

@@ -163,7 +163,8 @@ expected<domain_invite_request::reply> domain_invite(const node_parts& n, const 
   if (!own) return own.error();
   if (report.has_ended_key)
     return error{errc::stale,
-                 "an expulsion has ended this node's pre-shared key; ask an introducer for the invitation"};
+                 "an expulsion has ended this node's pre-shared key; ask an introducer for the invitation, "
+                 "or try again in a few seconds if this node is one"};
   const invitation invited{own->advert, own->keys, own->moved_introducers};
   const bool lacks_key = report.auth == auth_mechanism::psk && own->keys.empty();
   domain_invite_request::reply reply{.domain = domain, .ticket = text_to_join(invited)};

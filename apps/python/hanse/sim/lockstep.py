@@ -227,7 +227,7 @@ class NodeSocket:
 
     def send(self, frame: bytes | memoryview, flags: int) -> int:
         if frame is FRAMES_REQUEST:
-            self.unread += b'{"ok":true}\n'
+            self.unread += b'{"ok":true,"result":{}}\n'
         else:
             simulator.write(self._number, frame[LENGTH.size:].hex().encode() + b"\n")
         return len(frame)
