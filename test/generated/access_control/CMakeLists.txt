@@ -16,7 +16,10 @@ add_test(NAME generated_access_control_processes COMMAND ${PROJECT_SOURCE_DIR}/t
   ../../generated/access_control/programs_test.py)
 add_test(NAME generated_access_control_defaults COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
   ../../generated/access_control/defaults_test.py)
-set_tests_properties(generated_access_control_processes generated_access_control_defaults PROPERTIES LABELS cluster TIMEOUT 400 SKIP_RETURN_CODE 77)
+add_test(NAME generated_access_control_changes COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../generated/access_control/changes_test.py)
+set_tests_properties(generated_access_control_processes generated_access_control_defaults generated_access_control_changes
+  PROPERTIES LABELS cluster TIMEOUT 400 SKIP_RETURN_CODE 77)
 
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
