@@ -76,7 +76,7 @@ void socket_memory::fit_into(std::size_t memory_bytes, std::shared_ptr<std::atom
 
 expected<memory_share::hold> socket_memory::take(std::size_t size) {
   if (internal::fits_waiting_share(*in_requests.used, size, in_requests.size) &&
-      (size <= unmeasured_bytes_max || has_memory_for(2 * size)))
+      (size <= unmeasured_bytes_max || has_memory_for(std::min(2 * size, in_requests.size))))
     return memory_share::hold{in_requests, size};
   in_transit.note_refusal();
   return error{errc::queue_full, "the large requests and answers of the node's clients fill their share of its memory; "
