@@ -542,11 +542,13 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   names.is_simulated = runner == scenario_runner::simulator;
   if (variables.contains("file")) names.given_file = variables.at("file");
   std::size_t filled_bytes = 0, unknown = 0;
+  std::map<std::string, std::size_t> size_of;
+  for (const auto& [name, value] : values.items()) size_of[name] = to_line(value).size();
   fill_variables(root, [&](const std::string& name, const std::string& path) -> std::optional<json> {
     if (is_filled_later(name) || filled_bytes > filled_bytes_max) return {};
     if (name == "file" && names.given_file && path.ends_with(".command")) return {}; // the step keeps it from the shell
     if (values.contains(name)) {
-      if ((filled_bytes += to_line(values[name]).size()) <= filled_bytes_max) return values[name];
+      if ((filled_bytes += size_of[name]) <= filled_bytes_max) return values[name];
       problems.add(path, "the variables add more than " + std::to_string(filled_bytes_max >> 20) + " MiB to the file");
       return {};
     }
