@@ -23,7 +23,8 @@ ROWS = [["nodes", "domains", "access-control", "topics", "content", "monitoring"
 ELSEWHERE = {"first-bug", "faulty-replicas", "nat", "objects", "offline", "tutorial"}
 PASTED = "hticket1", "hdomain1", "hinvite1", "hengine1", "urn:eris:", "hk1", "hg1"
 SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "^build/tally": "port ",
-           " http stock": "calls as", " python3 shop.py": "ready", "^node website": "ready"}  # and what they print when they serve
+           " http stock": "calls as", " python3 shop.py": "ready", "^node website": "ready",
+           "bin/operated_node": "ready"}  # and what they print when they serve
 
 
 def shell_blocks(guide):

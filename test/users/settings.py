@@ -204,20 +204,21 @@ class Settings(Lab):
 
     @shows("schemes", "allow_private", "permanent_links", "limits.idle_close_ms", "limits.links")
     def test_which_links_are_made_and_kept(self):
-        far = self.start("far", peers=[self.ticket])
+        hub = self.start("hub").ready["ticket"]  # the shared node has a private domain, so it tells strangers of nobody
+        far = self.start("far", peers=[hub])
 
         def ping_from(node):
             until(lambda: peer(node, far))
             return at(node, "ping", far.ready["identity"], "--timeout", "2s")
 
         self.assert_refused("tls", *ping_from(self.start("local", schemes=["unix"], listen=[], peers=[far.ready["ticket"]])))
-        self.assert_refused("loopback address", *ping_from(self.start("public", allow_private=False, peers=[self.ticket])))
-        loyal = self.start("loyal", peers=[self.ticket], permanent_links=[far.ready["identity"]])
+        self.assert_refused("loopback address", *ping_from(self.start("public", allow_private=False, peers=[hub])))
+        loyal = self.start("loyal", peers=[hub], permanent_links=[far.ready["identity"]])
         until(lambda: peer(loyal, far).get("connected"))
-        brief = self.start("brief", peers=[self.ticket], limits={"idle_close_ms": "1s"})
+        brief = self.start("brief", peers=[hub], limits={"idle_close_ms": "1s"})
         ok(*ping_from(brief))
         until(lambda: not peer(brief, far)["connected"])
-        single = self.start("single", peers=[self.ticket], limits={"links": 1})
+        single = self.start("single", peers=[hub], limits={"links": 1})
         run(*ping_from(single))
         self.assertLessEqual(answer(*at(single, "node", "status"))["links"], 1)
 

@@ -52,18 +52,20 @@ class Domain:
         """Expels a member, which then cannot join again by itself, and forgets it if this node has added it. With
         `erase_content`, all members erase the replicas of its files, although these may be the last copies.
         The result's `last_copies` lists the topics whose only log may have left with the member."""
-        return await self._remove("domain_expel", member=member, erase_content=erase_content, force=erase_content)
+        result = await self._node._link.ask("domain_expel", domain=await self._present(), member=member,
+                                            erase_content=erase_content, force=erase_content)
+        await self._renew_invitation()
+        return result
 
     async def replace(self, member: str, successor: str) -> dict[str, Any]:
         """Like `expel`, and gives the member's place to the node with the identity `successor`."""
-        return await self._remove("domain_replace", member=member, successor=successor)
-
-    async def _remove(self, command: str, **arguments: Any) -> dict[str, Any]:
-        domain = await self._present()
-        result = await self._node._link.ask(command, domain=domain, **arguments)
-        if self.ticket.startswith("hinvite1"):  # the expulsion has ended that invitation
-            self.ticket = (await self._node._link.look("domain_invite", domain=domain))["ticket"]
+        result = await self._node._link.ask("domain_replace", domain=await self._present(), member=member, successor=successor)
+        await self._renew_invitation()
         return result
+
+    async def _renew_invitation(self) -> None:
+        if self.ticket.startswith("hinvite1"):  # an expulsion ends it
+            self.ticket = (await self._node._link.look("domain_invite", domain=await self._present()))["ticket"]
 
     async def leave(self, *, force: bool = False) -> list[str]:
         """Leaves the domain. If other members can get some events only from this node, that needs `force`.
