@@ -52,6 +52,7 @@ public:
     return twin_->start(nullptr, [this](node_options& o) {
       auto tuning = std::make_shared<node_tuning>(*o.tuning);
       tuning->schemes.clear();
+      tuning->also_knows = [](const identity&) { return true; }; // its empty database has no added peers
       tuning->environment.observers.push_back(&twin_tap_);
       o.tuning = std::move(tuning);
       o.on_start = [this, start_engines = std::move(o.on_start)](node& twin) {

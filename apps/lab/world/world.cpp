@@ -278,6 +278,7 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
     o.lan.clear();
     o.memory = nullptr;
     tuning->schemes.clear();
+    tuning->also_knows = [](const identity&) { return true; }; // its empty disk has no added peers
   }
   if (!has_strangers_) { // a world has no outsiders, so the default rule would admit every caller, and hide nothing
     tuning->also_knows = [](const identity&) { return true; };
