@@ -7,6 +7,7 @@
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/protocols/routing/peer_book.hpp"
 
 #include <ranges>
