@@ -32,6 +32,7 @@ public:
     internal::mutex_lock guard{mutex_};
     asked_.clear();
     guard.unlock();
+    lost_answers_.clear();
     actor_ = spawn();
     answers_ = port->sink_for_answers([actor = actor_, memory = program.memory->shared_from_this()](auto& answers) {
       count_answers(answers, *memory);
@@ -87,7 +88,10 @@ private:
     return spawn_for_program(host_.system(), [this](client_actor::pointer self) {
       compat::ignore_stray_errors(self);
       return client_actor::behavior_type{
-          [this](tick_atom) { write_calls(); },
+          [this](tick_atom) {
+            write_lost_answers();
+            write_calls();
+          },
           [this](std::vector<answer>& answers) { write_answers(answers); },
           [self](stop_atom, const caf::error& reason) { self->quit(reason); },
       };
@@ -110,16 +114,27 @@ private:
       const auto turn = has_come_in_pieces(a) ? program_->await_turn() : memory_share::hold{};
       auto results = a.fault ? shared_bytes{} : take_results(host_, a); // also without a turn, to free its pieces
       if (!turn) {
-        results = {};
         a.fault = internal::lost_answer(turn.error());
+        if (lost_answers_.empty()) tick_later();
+        lost_answers_.push_back(describe_answer(a, {}));
+      } else {
+        size += results.size();
+        items.push_back(describe_answer(a, std::exchange(results, {}).view()));
       }
-      size += results.size();
-      items.push_back(describe_answer(a, std::exchange(results, {}).view()));
-      if (size <= client_line_bytes && &a != &answers.back()) continue;
+      if (items.empty() || (size <= client_line_bytes && &a != &answers.back())) continue;
       write({.answers = std::exchange(items, {})});
       size = 0;
     }
   }
+
+  /// A write would wait for the stalled program, while the pieces of its later answers kept others out.
+  void write_lost_answers() {
+    if (lost_answers_.empty()) return;
+    if (!program_->await_turn()) return tick_later();
+    write({.answers = std::exchange(lost_answers_, {})});
+  }
+
+  void tick_later() { host_.services().tick_later(caf::actor_cast<caf::weak_actor_ptr>(actor_), 1000); }
 
   /// Frees the line before its message is encoded, so that a large body is in memory only twice.
   void write(line_for_program&& line) {
@@ -236,7 +251,8 @@ private:
   const identity id_;
   const bool lasts_;
   const std::shared_ptr<program_calls> calls_;
-  const control_request* program_ = nullptr; ///< it changes only while there is no actor
+  const control_request* program_ = nullptr;     ///< it changes only while there is no actor
+  std::vector<answer_for_program> lost_answers_; ///< only the actor's thread uses them
   client_actor actor_;
   caf::strong_actor_ptr answers_; ///< passes them to `actor_`, whose mailbox has no bound
   post_maker maker_;
