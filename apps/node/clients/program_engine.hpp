@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/actors/port.hpp"
+#include "hanse/control/control_backend.hpp"
 #include "hanse/control/requests/programs.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 
