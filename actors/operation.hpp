@@ -38,8 +38,8 @@ struct holding {
 /// Leaves out what the node holds itself.
 expected<std::vector<holding>> holdings_of(node& n);
 
-/// Refuses the messages of `holder` that running durable engines keep, gives up what these have not delivered to it,
-/// and forgets its idempotency keys and old watermarks. Returns when that is on the disk.
+/// Each running durable engine refuses the messages that it keeps for `holder`, gives up its undelivered messages to
+/// `holder`, and forgets that party's idempotency keys and old watermarks. Returns when these changes are on the disk.
 expected<unit> drop_holdings(node& n, const identity& holder);
 
 // --- stopping ---

@@ -254,7 +254,7 @@ public:
   const identity self;
   std::function<void(const error&)> on_fatal;       ///< set before the actors start
   std::size_t unsent_answer_bytes_max = SIZE_MAX;   ///< likewise
-  std::atomic<std::size_t> unsent_answer_bytes = 0; ///< of the answers that are leaving in pieces
+  std::atomic<std::size_t> unsent_answer_bytes = 0; ///< of answers in pieces, and of what waits at the local sockets
   const std::shared_ptr<internal::supervisor> supervisor;
   internal::clock_watch jumps;
   std::shared_ptr<internal::expiry_clock> expiry;

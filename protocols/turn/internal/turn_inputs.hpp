@@ -51,7 +51,7 @@ struct turn_input {
   std::uint64_t arrival = 0;
   outbox_position position = {};
 
-  /// Returns the message for the handler of an event. `pattern` is one of the engine to itself.
+  /// Returns the message for the handler of an event. `pattern` is a message from the engine to itself.
   inbound message_of(const turn_event& event, inbound pattern);
   std::string name = {};   ///< the same each time that it comes; empty if it never comes again
   time_ms made_ms = 0;     ///< when it was sent, published or due
