@@ -19,16 +19,17 @@ struct stored_value {
   bytes value; ///< one msgpack value, like an argument in a body
 };
 
-/// A message, timer or event that its engine failed on.
+/// A message or timer that its engine failed on, or the record of the events of one publisher that it has skipped.
 struct set_aside_message {
   time_ms at_ms = 0;
   identity source;
   std::string reason;
   bytes body;
-  std::uint64_t retry_number = 0; ///< of an event that is no dead letter, for hanse::send_again; otherwise 0
+  std::uint64_t retry_number = 0; ///< of events, for hanse::send_again; otherwise 0
+  std::uint64_t event_count = 0;  ///< of a record, which has no body
 };
 
-inline constexpr std::size_t set_aside_max = 64; ///< per engine; a new one replaces the oldest
+inline constexpr std::size_t set_aside_max = 64; ///< per engine, without records; a new one replaces the oldest
 
 /// Returns the engines that have data on this node.
 expected<std::vector<stored_engine>> stored_engines(node& n);
@@ -37,7 +38,7 @@ expected<std::vector<stored_engine>> stored_engines(node& n);
 expected<std::vector<stored_value>> stored_values(node& n, const identity& engine, std::string_view prefix,
                                                   std::string_view from, std::size_t limit);
 
-/// Returns the messages that an engine has set aside, oldest first.
+/// Returns the messages that an engine has set aside, oldest first, and then its records of events.
 expected<std::vector<set_aside_message>> set_aside_messages(node& n, const identity& engine);
 
 /// Returns the durable engines that an engine has spawned in its turns, and that have data on this node.

@@ -14,10 +14,14 @@ expected<std::vector<given_up_message>> given_up_messages(node& n, const identit
 
 /// Sends a given-up message as a new one, and returns when that is durable. If the message was in doubt, it may now be
 /// handled twice. Errors: `not_found`, `engine_down` (the engine does not run here), `table_full`.
+///
+/// With the `retry_number` of a `set_aside_message` (engine_data.hpp), it reads those events from their topic's log,
+/// and waits for their turns. Errors then also: `expired` (no log has some of them), `engine_error` (the engine has
+/// skipped some of them again), `timed_out`.
 expected<unit> send_again(node& n, const identity& engine, std::uint64_t number);
 
-/// Erases a given-up message. Both functions also take the number of a `failed_object` (object_data.hpp).
-/// Errors: `not_found`, `engine_down`.
+/// Erases a given-up message, or a record of events. Both functions also take the number of a `failed_object`
+/// (object_data.hpp). Errors: `not_found`, `engine_down`.
 expected<unit> drop_given_up(node& n, const identity& engine, std::uint64_t number);
 
 } // namespace hanse

@@ -38,7 +38,7 @@ std::span<const handler_types> durable_gateway::handlers_for_events(const identi
 void durable_gateway::note_unreadable(const arrival& a, const error& why) {
   const bool is_event = !a.in.peer && a.in.message.destination != engine_id;
   const bool is_named_event = is_event && a.to.handlers && names_handler(a.to.handlers->list(), a.payload);
-  if (is_named_event || why.code != errc::permission_denied || a.in.was_kept)
+  if (is_event || why.code != errc::permission_denied || a.in.was_kept)
     durable_->machine()->set_unreadable(why, is_named_event);
 }
 

@@ -11,6 +11,7 @@
 #include "hanse/protocols/routing/idempotency_table.hpp"
 #include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
+#include "hanse/protocols/turn/internal/unhandled_events.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse {
@@ -120,6 +121,8 @@ expected<std::vector<set_aside_message>> set_aside_messages(node& n, const ident
   }
   std::vector<set_aside_message> messages;
   for (auto& [number, m] : by_number) messages.push_back(std::move(m));
+  HANSE_TRY(const auto records, internal::scan_unhandled_events(rows));
+  for (const auto& r : records) messages.push_back({r.at_ms, r.publisher, sentence_about(r), {}, r.number, r.count});
   return messages;
 }
 

@@ -4,8 +4,9 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/durable/internal/engine_rows.hpp"
+#include "hanse/actors/durable/internal/event_retries.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
-#include "hanse/protocols/turn/internal/turn_objects.hpp"
+#include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 namespace hanse {
 namespace {
@@ -21,6 +22,12 @@ expected<unit> take_dead_letter_and_wait(node& n, const identity& id, std::uint6
   const auto engine = engines.find(id);
   if (!engine || engine->state().is_closed)
     return error{errc::engine_down, "the engine " + to_short_string(id) + " does not run here; start it first"};
+  HANSE_TRY(const auto records, internal::unhandled_events_of(n, id));
+  if (const auto events = std::ranges::find(records, number, &internal::unhandled_events::number);
+      events != records.end()) {
+    if (sends_again) return internal::retry_events(n, id, *events);
+    return internal::run_maintenance(*n.core(), id, [number](auto& machine) { return machine.drop_events(number); });
+  }
   const auto taken = engine->machine()->take_dead_letter_between_turns(number, sends_again);
   if (taken.code() == errc::not_found) return decide_on_failed_turn(n, id, number, sends_again);
   HANSE_CHECK(taken);

@@ -346,8 +346,9 @@ void add_dead_letter_commands(CLI::App& e, command_context& context) {
 
   const auto* const number_help = "The dead letter's number, as `hanse engine failed` shows it";
   auto [retry, r] = about_engine<engine_retry_request>(
-      e, context, "retry", "Try a dead letter again; one in doubt may be handled twice", "bank 1800000000123456",
-      "send the message again", print_engine_name);
+      e, context, "retry", "Try a dead letter or skipped events again; a message in doubt may be handled twice",
+      "bank 1800000000123456", "send the message again", print_engine_name,
+      std::chrono::hours{1}); // each event of a record has a turn
   retry.add_option("NUMBER", r.number, number_help)->required();
 
   auto [drop, d] = about_engine<engine_drop_request>(e, context, "drop", "Erase a dead letter", "bank 1800000000123456",

@@ -92,14 +92,10 @@ std::size_t dead_letters::keep(envelope message, fault_body why, const identity&
   return size;
 }
 
-void dead_letters::note_failed(const envelope& message, const error& why, time_ms now, std::uint64_t number) {
-  const auto body = listed_body_of(message);
+void dead_letters::note_failed(const envelope& message, const error& why, time_ms now) {
   const auto slot = header_.set_aside++ % set_aside_slots;
-  const auto reason = to_bytes(to_string(why));
   rows_.turn[row_key(row_kind::set_aside, sortable(slot))] =
-      number == 0 || body.empty()
-          ? encode_array(header_.set_aside, now, message.source, reason, body)
-          : encode_array(header_.set_aside, now, message.source, reason, body, number, message.destination);
+      encode_array(header_.set_aside, now, message.source, to_bytes(to_string(why)), listed_body_of(message));
 }
 
 expected<dead_letter> dead_letters::read_skipped_event(std::uint64_t number, const envelope& pattern) const {

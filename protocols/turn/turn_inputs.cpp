@@ -47,15 +47,6 @@ turn_input due_input(const std::string& row) {
 
 } // namespace
 
-inbound message_of(const turn_event& event, inbound pattern) {
-  pattern.message.source = event.publisher;
-  pattern.message.destination = event.topic;
-  pattern.message.body = event.body;
-  pattern.peer = {};
-  if (event.protocol) pattern.message.protocol = *event.protocol;
-  return pattern;
-}
-
 void turn_input::read_header() {
   const auto call = read_call(in.message.body.view());
   if (!call) return;
@@ -75,7 +66,7 @@ void turn_input::take_stored(inbound stored, const identity& engine) {
            : is_one_way     ? input_kind::timer
                             : input_kind::postponed_request;
   else
-    kind = is_event(engine) ? input_kind::event : is_one_way ? input_kind::skipped : input_kind::reliable;
+    kind = is_event(engine) ? input_kind::stored_event : is_one_way ? input_kind::skipped : input_kind::reliable;
   if (in.was_kept) read_header();
 }
 
@@ -85,7 +76,9 @@ void turn_input::take_carried(inbound carried, const identity& engine) {
   if (kind == input_kind::unreliable) return; // it comes again only with its carrier
   // A request must not wait at the position of the sibling's message, or so would those of all other callers.
   const bool is_one_way = in.message.kind == message_kind::tell;
-  kind = is_event(engine) ? input_kind::event : is_one_way ? input_kind::forwarded : input_kind::postponed_request;
+  kind = is_event(engine) ? input_kind::stored_event
+         : is_one_way     ? input_kind::forwarded
+                          : input_kind::postponed_request;
 }
 
 void turn_input::restore_carrier() {
@@ -313,12 +306,34 @@ expected<unit> turn_inputs::unsubscribe(const identity& topic) {
   return ok();
 }
 
+turn_input turn_inputs::input_of(const turn_event& event, const inbound& pattern) {
+  turn_input input{.in = pattern, .arrival = next_arrival(), .event_bytes = 1024 + event.body.size()};
+  auto& message = input.in.message;
+  message.source = event.publisher;
+  message.destination = event.topic;
+  message.body = event.body;
+  input.in.peer = {};
+  if (event.protocol) message.protocol = *event.protocol;
+  if (!event.is_causal) return input;
+  input.kind = event.protocol ? input_kind::stored_event : input_kind::event;
+  input.cursor = cursor_row_of(event.topic, {event.publisher, event.epoch});
+  input.seq = event.seq;
+  input.name = input.cursor + sortable(event.seq);
+  input.made_ms = event.published_ms;
+  return input;
+}
+
+void turn_inputs::queue_event(turn_input input) {
+  event_bytes_ += input.event_bytes;
+  const auto waiting = waiting_topics_.find(input.in.message.destination);
+  (waiting != waiting_topics_.end() ? waiting->second.events : queue_).push_back(std::move(input));
+}
+
 expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound& pattern) {
   const auto known = subscriptions_.find(event.topic);
   if (known == subscriptions_.end()) return std::uint64_t{0};
-  turn_input input{.in = message_of(event, pattern), .arrival = next_arrival()};
+  auto input = input_of(event, pattern);
   if (event.is_causal) {
-    input.cursor = cursor_row_of(event.topic, {event.publisher, event.epoch});
     const auto [last, is_first] = known->second.try_emplace(input.cursor, 0);
     if (is_first) {
       HANSE_TRY(const auto stored, rows_.get(input.cursor));
@@ -327,20 +342,30 @@ expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound&
       }
     }
     if (event.seq <= last->second) return std::uint64_t{0};
-    last->second = input.seq = event.seq;
-    input.kind = input_kind::event; // only a causal topic can bring it again
-    input.name = input.cursor + sortable(event.seq);
-    input.made_ms = event.published_ms;
+    last->second = event.seq;
   }
-  const auto waiting = waiting_topics_.find(event.topic);
-  const bool waits = waiting != waiting_topics_.end();
   // Topics that wait leave half of the capacity to the others.
-  if (!event.is_paced && event_bytes_max_.is_reached_by(waits ? 2 * event_bytes_ : event_bytes_))
+  if (!event.is_paced && event_bytes_max_.is_reached_by(is_waiting(event.topic) ? 2 * event_bytes_ : event_bytes_))
     return std::uint64_t{1};
-  input.event_bytes = 1024 + event.body.size();
-  event_bytes_ += input.event_bytes;
-  (waits ? waiting->second.events : queue_).push_back(std::move(input));
+  queue_event(std::move(input));
   return std::uint64_t{0};
+}
+
+/// Only a subscription says which handlers the events of its topic may reach.
+expected<unit> turn_inputs::add_again(const turn_event& event, const inbound& pattern) {
+  if (!subscriptions_.contains(event.topic))
+    return error{errc::not_found, "the engine has not subscribed to the topic of these events since its start"};
+  auto input = input_of(event, pattern);
+  input.is_retried = true;
+  queue_event(std::move(input));
+  return ok();
+}
+
+std::size_t turn_inputs::count_retried() const {
+  auto count = std::ranges::count_if(queue_, &turn_input::is_retried);
+  for (const auto& [topic, waiting] : waiting_topics_)
+    count += std::ranges::count_if(waiting.events, &turn_input::is_retried);
+  return static_cast<std::size_t>(count);
 }
 
 void turn_inputs::put_off(turn_input event, time_ms retry_ms) {

@@ -4,7 +4,6 @@
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/routing/callee_end.hpp"
 #include "hanse/protocols/turn/internal/message_balance.hpp"
-#include "hanse/protocols/turn/internal/refused_events.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -545,6 +544,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
 /// Takes an input's message from the rows that have it, if it is a timer or was skipped. Returns false if they have no
 /// message any more.
 expected<bool> turn_machine::consume_source(turn_input& input) {
+  if (input.is_retried) return is_unhandled(rows_, input.in.message.destination, input.place());
   if (!input.cursor.empty()) rows_.turn[input.cursor] = encode_array(input.seq);
   if (input.source == input_source::queue) return true;
   if (input.source == input_source::skipped_row) {
@@ -633,17 +633,16 @@ void turn_machine::refuse_access(const error& why) {
   const auto which = (input.seq != 0 ? "event " + std::to_string(input.seq) : "an event") + " in the topic " +
                      to_short_string(event.destination) + ": ";
   ready_.effects.emplace_back(turn_report{"event_refused", {why.code, which + why.detail}, false, event.source});
-  const bool may_be_retried = input.seq != 0 && why.code == errc::permission_denied;
-  if (survives(may_be_retried ? note_refused(input) : ok()) && survives(finish_handling())) end_turn();
+  const bool may_be_retried = why.code == errc::permission_denied || input.is_retried;
+  if (may_be_retried && input.in.was_kept) return reject(turn_result::failed, why); // it has its quota already
+  if (may_be_retried && input.kind == input_kind::event) record_event(unhandled_cause::refused, why);
+  if (survives(finish_handling())) end_turn();
 }
 
-expected<unit> turn_machine::note_refused(const turn_input& event) {
-  const auto& m = event.in.message;
-  HANSE_TRY(auto refused, read_refused_events(rows_, m.destination, m.source));
-  if (refused.number == 0) refused.number = header_.next_number(now_us_);
-  refused.at_ms = now();
-  refused.add({{m.source, event.epoch()}, event.seq});
-  return write_refused_events(rows_, std::move(refused));
+void turn_machine::record_event(unhandled_cause cause, const error& why) {
+  const auto& event = *turn_->input;
+  turn_->is_recorded = true;
+  survives(note_unhandled(rows_, header_, event.in.message.destination, event.place(), cause, why, now_us_));
 }
 
 /// A wrong date must not make the engine forget what it has handled, or a repetition would take effect again.
@@ -870,11 +869,14 @@ expected<unit> turn_machine::commit() {
   return ok();
 }
 
-/// Erases the stored message that the open turn has handled, unless the turn has put it aside again.
+/// Erases the stored message or the record of the event that the open turn has handled, unless the turn has put it
+/// aside again.
 expected<unit> turn_machine::finish_handling() {
   HANSE_CHECK(objects_.finish_turn());
   HANSE_CHECK(moves_.finish_turn());
   const auto& input = turn_->input;
+  if (input && input->is_retried && !turn_->is_recorded)
+    return note_handled(rows_, input->in.message.destination, input->place());
   if (!input || input->source != input_source::skipped_row || turn_->is_skipped) return ok();
   return erase_kept_message(state_, {input->name, from_sortable(input->name.substr(1)), input->in});
 }
@@ -944,7 +946,7 @@ void turn_machine::undo_writes() {
 expected<unit> turn_machine::check_quota_for_dead_letter() const {
   const auto& in = turn_->input->in;
   const auto size = static_cast<std::size_t>(kept_cost(in.message));
-  if (kind_of_turn() == input_kind::event) return state_.check_share({in.message.destination, false}, size);
+  if (kind_of_turn() == input_kind::stored_event) return state_.check_share({in.message.destination, false}, size);
   return kind_of_turn() == input_kind::forwarded ? state_.check_share(in.sender_node, size) : ok();
 }
 
@@ -953,8 +955,8 @@ turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const
   const auto& input = *turn_->input;
   const auto kind = kind_of_turn();
   const auto since_ms = input.source == input_source::skipped_row ? input.made_ms : input.put_off_ms;
-  const bool may_wait = kind == input_kind::event ? since_ms == 0 || now() < since_ms + outbox_patience_ms
-                                                  : kind != input_kind::postponed_request || !turn_->is_asker_full;
+  const bool may_wait = holds_up_topic(kind) ? since_ms == 0 || now() < since_ms + outbox_patience_ms
+                                             : kind != input_kind::postponed_request || !turn_->is_asker_full;
   if (may_wait && (turn_->lacks_quota || moves_.is_too_early())) return turn_result::outbox_full;
   if (may_wait && why.code == errc::table_full && !state_.exceeds_whole_quota()) return turn_result::quota_full;
   if (may_retry && inputs_.tries(input) + (input.is_counted ? 0 : 1) < turn_tries_max) return turn_result::threw;
@@ -972,7 +974,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
   const auto object = objects_.key_of_turn();
   const bool restarts = !objects_.has_turn();
   has_lacked_quota_ =
-      turn_->lacks_quota || moves_.is_too_early() || (next == fate::wait && kind_of_turn() == input_kind::event);
+      turn_->lacks_quota || moves_.is_too_early() || (next == fate::wait && holds_up_topic(kind_of_turn()));
   auto undone = *std::exchange(turn_, std::nullopt);
   auto& input = undone.input;
   if (input && !undone.has_outcome) {
@@ -1052,7 +1054,7 @@ turn_input turn_machine::undo_without_handler() {
 void turn_machine::hold(turn_input input, const std::string& key, const error& why) {
   if (!open_with(std::move(input)) || !is_first_with_its_key()) return;
   if (const auto held = objects_.hold(key, why); !held) {
-    const bool may_wait = kind_of_turn() == input_kind::event || !check_quota_for_dead_letter();
+    const bool may_wait = holds_up_topic(kind_of_turn()) || !check_quota_for_dead_letter();
     if (may_wait && result_of_turn(held.error(), false) == turn_result::quota_full)
       return wait_for_quota(undo_without_handler());
     return reject(turn_result::failed, why);
@@ -1074,11 +1076,16 @@ void turn_machine::reject(turn_result result, const error& why) {
 /// the table decides whether `end_turn` keeps it as a dead letter.
 void turn_machine::set_aside(turn_result result, const error& why) {
   const auto& input = *turn_->input;
-  const bool is_dead_letter = fate_of(kind_of_turn(), result) == fate::dead_letter;
-  const bool is_skipped_event = !is_dead_letter && input.is_event(config_.engine);
-  sender_.dead().note_failed(input.in.message, why, now(), is_skipped_event ? header_.next_number(now_us_) : 0);
+  const bool has_met_no_handler = input.is_event(config_.engine) && input.outcome == request_outcome::unhandled;
+  // The gateway of a C++ engine applies the rules of the handlers that have no name.
+  if (input.kind == input_kind::event && has_met_no_handler && why.code == errc::permission_denied)
+    return record_event(unhandled_cause::refused, why);
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
-  if (is_dead_letter) keep_as_dead_letter(why);
+  if (input.kind == input_kind::event)
+    return record_event(result == turn_result::declined ? unhandled_cause::declined : unhandled_cause::failed, why);
+  sender_.dead().note_failed(input.in.message, why, now());
+  // A stored event has lost its place in the log, so only a dead letter lets a later handler have it.
+  if (has_met_no_handler || fate_of(kind_of_turn(), result) == fate::dead_letter) keep_as_dead_letter(why);
 }
 
 void turn_machine::keep_as_dead_letter(const error& why) {
@@ -1163,25 +1170,6 @@ expected<unit> turn_machine::take_dead_letter_between_turns(std::uint64_t number
   commits_.require(now_us_);
   flush();
   return ok();
-}
-
-/// An event comes again like a skipped message, so the rule judges it once more before its turn.
-expected<unit> turn_machine::retry_refused(const turn_event& event) {
-  HANSE_CHECK(check_turn());
-  HANSE_TRY(auto refused, read_refused_events(rows_, event.topic, event.publisher));
-  const chain_mark place{{event.publisher, event.epoch}, event.seq};
-  const turn_input input{.in = message_of(event, own_message_)};
-  if (!refused.contains(place) || !access_.judge(input)) return ok();
-  HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), header_.next_number(now_us_), input.in));
-  if (state_.has_outgrown_quota()) return state_.beyond_quota("a retried event");
-  inputs_.note_skipped(0);
-  refused.remove(place);
-  return write_refused_events(rows_, std::move(refused));
-}
-
-expected<unit> turn_machine::drop_refused(const identity& topic, const identity& publisher) {
-  HANSE_CHECK(check_turn());
-  return write_refused_events(rows_, {topic, publisher});
 }
 
 // --- commits ---

@@ -405,7 +405,7 @@ struct engine_waiting_request {
   };
 };
 
-/// A dead letter, a message that was set aside, or one whose handler fails and so holds an object.
+/// A dead letter, a message that was set aside, one whose handler fails and so holds an object, or a record of events.
 struct failed_message {
   std::uint64_t at_ms = 0;
   std::string reason = {};
@@ -416,6 +416,7 @@ struct failed_message {
   std::optional<std::string> key = {};
   std::optional<std::uint64_t> tries = {}, next_try_ms = {}, size_bytes = {};
   std::optional<nlohmann::json> body = {};
+  std::optional<std::uint64_t> events = {};
 
   void fields(field_list& f) {
     f("at_ms", at_ms);
@@ -423,7 +424,7 @@ struct failed_message {
     f("source", source);
     f("receiver", receiver);
     f("number", number, "missing if it was rejected");
-    f("retry_number", retry_number, "of an event that was rejected");
+    f("retry_number", retry_number, "of events that no handler has taken");
     f("protocol", protocol);
     f("in_doubt", in_doubt);
     f("key", key, "of the object that it holds");
@@ -431,6 +432,7 @@ struct failed_message {
     f("next_try_ms", next_try_ms);
     f("bytes", size_bytes);
     f("body", body, "up to 4 KiB");
+    f("events", events, "how many events a record stands for");
   }
 };
 
@@ -530,7 +532,8 @@ struct numbered_dead_letter {
 };
 
 struct engine_retry_request : numbered_dead_letter {
-  static constexpr request_info info{"engine_retry", audience::hanse, "Tries a dead letter again."};
+  static constexpr request_info info{"engine_retry", audience::hanse,
+                                     "Tries a dead letter again, or the events of a record."};
 
   using reply = named_engine;
 };

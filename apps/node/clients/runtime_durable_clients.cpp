@@ -576,7 +576,7 @@ private:
     }
     brought_key_.reset();
     refuses_late_ |= step.refuses_late;
-    // Without an outcome, the turn has failed rather than declined its event, which thus becomes a dead letter.
+    // Without an outcome, the turn has failed rather than declined its event.
     const bool is_named_event = turn_ == turn::message && is_event() && step.names_handler;
     if (!commits && !is_named_event) engine_->machine()->set_outcome(fault_in(step).outcome);
     const auto done = commits ? commit(step) : error{errc_of(*step.code), step.detail};

@@ -184,6 +184,20 @@ expected<unit> examine_order(const node_parts& n, node_findings& findings) {
   return ok();
 }
 
+/// An engine may refuse or ignore events on purpose, so only events that have failed are a fault.
+auto finding_of_events(const std::string& engine, internal::unhandled_cause cause, std::uint64_t count) {
+  const auto report = [&](const char* about, const std::string& says, const char* remedy) {
+    return finding(about, false, says,
+                   std::format("See `hanse engine failed`. {} and retry them, or drop them.", remedy), engine);
+  };
+  if (cause == internal::unhandled_cause::refused)
+    return as_hint(report("refused", std::format("the rule of {} has refused {} events", engine, count), "Change the rule"));
+  if (cause == internal::unhandled_cause::declined)
+    return as_hint(report("messages", std::format("{} has ignored {} events that none of its handlers takes", engine, count),
+                          "Upgrade the engine"));
+  return report("messages", std::format("{} has failed on {} events", engine, count), "Fix the engine");
+}
+
 void examine_durable_engines(const node_parts& n, node_findings& findings) {
   const auto engines = troubles_of_engines(*n.node);
   if (!engines)
@@ -192,16 +206,7 @@ void examine_durable_engines(const node_parts& n, node_findings& findings) {
     const auto* const advice = "See `hanse engine failed`, then retry or drop each of them.";
     if (e.has_dead_letters)
       findings.push_back(finding("messages", false, e.name + " has dead letters", advice, e.name));
-    if (e.refused_events != 0)
-      findings.push_back(as_hint(
-          finding("refused", false, std::format("the rule of {} has refused {} events", e.name, e.refused_events),
-                  "See `hanse engine failed`. Change the rule and retry them, or drop them.", e.name)));
-    if (e.has_skipped_events)
-      findings.push_back(
-          as_hint(finding("messages", false, e.name + " has ignored events that none of its handlers takes",
-                          "If it needs them, upgrade it and see `hanse engine failed`. Only the last " +
-                              std::to_string(set_aside_max) + " can be retried.",
-                          e.name)));
+    for (const auto& [cause, count] : e.skipped_events) findings.push_back(finding_of_events(e.name, cause, count));
     if (e.quota_bytes != 0 && e.used_bytes >= e.quota_bytes - e.quota_bytes / 10)
       findings.push_back(finding("quota", false,
                                  e.name + " has filled " + std::to_string(e.used_bytes) + " of the " +

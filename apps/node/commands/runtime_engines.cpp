@@ -13,7 +13,6 @@
 #include "hanse/node/moves/runtime_moves.hpp"
 #include "hanse/node/objects/failed_messages.hpp"
 #include "hanse/node/objects/object_reports.hpp"
-#include "hanse/node/objects/refused_ranges.hpp"
 #include "hanse/text/json/body_text.hpp"
 
 namespace hanse::app {
@@ -335,16 +334,14 @@ expected<engine_object_request::reply> engine_object(guarded_engines& engines, c
   return show_object(host, e.id, r);
 }
 
-/// Retries or drops a dead letter with `Decide`, or refused events with `DecideOnRefused`.
-template <auto Decide, auto DecideOnRefused>
+/// Retries or drops a dead letter, or a record of events.
+template <auto Decide>
 expected<named_engine> decide_on_given_up(const node_parts& n, guarded_engines& engines,
                                           const numbered_dead_letter& r) {
   auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, r.engine));
   h.reset(); // it may wait for the end of the engine's open turn
-  HANSE_TRY(const auto refused, refused_events_of(*n.node, e.id));
-  const auto events = std::ranges::find(refused, r.number, &internal::refused_events::number);
-  HANSE_CHECK(events != refused.end() ? DecideOnRefused(n, e.id, *events) : Decide(*n.node, e.id, r.number));
+  HANSE_CHECK(Decide(*n.node, e.id, r.number));
   return named_engine{e.id, e.name};
 }
 
@@ -365,8 +362,8 @@ command_table engine_commands(const node_parts& n, guarded_engines& engines) {
           serve<engine_waiting_request>(engine_waiting, engines),
           serve<engine_object_request>(engine_object, engines),
           serve<engine_set_aside_request>(engine_set_aside, engines),
-          serve<engine_retry_request>(decide_on_given_up<send_again, retry_refused>, n, engines),
-          serve<engine_drop_request>(decide_on_given_up<drop_given_up, drop_refused>, n, engines)};
+          serve<engine_retry_request>(decide_on_given_up<send_again>, n, engines),
+          serve<engine_drop_request>(decide_on_given_up<drop_given_up>, n, engines)};
 }
 
 } // namespace hanse::app

@@ -5,15 +5,14 @@
 #include "hanse/actors/durable/internal/copies.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/durable/internal/engine_rows.hpp"
+#include "hanse/actors/durable/internal/event_retries.hpp"
 #include "hanse/actors/engine_data.hpp"
-#include "hanse/node/objects/refused_ranges.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/text/json/body_text.hpp"
 
-#include <format>
 #include <thread>
 
 namespace hanse::app {
@@ -106,6 +105,14 @@ failed_message dead_letter_of(const given_up_message& m) {
           .in_doubt = m.why.code == errc::in_doubt};
 }
 
+failed_message listed_record_of(const internal::unhandled_events& record, const identity& engine) {
+  failed_message item{
+      .at_ms = record.at_ms, .reason = sentence_about(record), .receiver = engine, .events = record.count};
+  if (record.has_places()) item.source = record.publisher;
+  (record.cause == internal::unhandled_cause::declined ? item.retry_number : item.number) = record.number;
+  return item;
+}
+
 } // namespace
 
 failed_message describe_failed(const failed_object& turn) {
@@ -123,6 +130,7 @@ expected<engine_set_aside_request::reply> list_failed_messages(node& n, const id
   if (after == 0) {
     HANSE_TRY(const auto set_aside, set_aside_messages(n, engine));
     for (const auto& m : set_aside) {
+      if (m.event_count != 0) continue; // these may be many, so they come in pages
       answer.messages.push_back(with_failed_body({m.at_ms, m.reason, m.source, engine}, m.body));
       if (m.retry_number != 0) answer.messages.back().retry_number = m.retry_number;
     }
@@ -134,13 +142,9 @@ expected<engine_set_aside_request::reply> list_failed_messages(node& n, const id
     by_number[m.number] = with_failed_body(dead_letter_of(m), m.body);
     by_number[m.number].source = engine;
   }
-  HANSE_TRY(const auto refused, refused_events_of(n, engine));
-  for (const auto& r : refused)
-    if (r.number > after)
-      by_number[r.number] = {
-          r.at_ms,
-          std::format("the engine's rule has refused {} events in the topic {}", r.count(), to_string(r.topic)),
-          r.publisher, engine, r.number};
+  HANSE_TRY(const auto records, internal::unhandled_events_of(n, engine));
+  for (const auto& r : records)
+    if (r.number > after) by_number[r.number] = listed_record_of(r, engine);
   for (const auto& turn : holding) {
     by_number[turn.number] = describe_failed(turn);
     by_number[turn.number].receiver = engine;
@@ -227,9 +231,10 @@ expected<std::vector<engine_problems>> troubles_of_engines(node& n) {
     HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
     troubles.has_dead_letters = !first.empty();
     HANSE_TRY(const auto set_aside, set_aside_messages(n, e.id));
-    troubles.has_skipped_events = std::ranges::any_of(set_aside, [](const auto& m) { return m.retry_number != 0; });
-    HANSE_TRY(const auto refused, refused_events_of(n, e.id));
-    for (const auto& r : refused) troubles.refused_events += r.count();
+    for (const auto& m : set_aside) // release 0.10 has stored single events
+      if (m.retry_number != 0 && m.event_count == 0) ++troubles.skipped_events[internal::unhandled_cause::declined];
+    HANSE_TRY(const auto records, internal::unhandled_events_of(n, e.id));
+    for (const auto& r : records) troubles.skipped_events[r.cause] += r.count;
     troubles.used_bytes = e.bytes;
     if (const auto open = n.core()->durable->find(e.id)) {
       const auto machine = open->machine();

@@ -5,8 +5,10 @@
 #include "hanse/actors/object_data.hpp"
 #include "hanse/control/requests/engines.hpp"
 #include "hanse/protocols/turn/internal/resharding_state.hpp"
+#include "hanse/protocols/turn/internal/unhandled_events.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
 
+#include <map>
 #include <set>
 
 namespace hanse::app {
@@ -49,8 +51,7 @@ std::optional<internal::resharding_state> spread_of(node& n, const identity& eng
 struct engine_problems {
   std::string name; ///< its identity if it does not run
   bool has_dead_letters = false;
-  bool has_skipped_events = false; ///< that were set aside, and can still be retried
-  std::uint64_t refused_events = 0;
+  std::map<internal::unhandled_cause, std::uint64_t> skipped_events;
   std::uint64_t used_bytes = 0, quota_bytes = 0; ///< the quota is 0 if it does not run
   std::vector<failed_object> failed;             ///< the oldest one, if any
   std::vector<waiting_conversation> waiting;     ///< the oldest few

@@ -334,7 +334,7 @@ class DurableEngine(Engine):
                     self._report_own_misfit(e, message)
                     abort: Line = {"do": "abort", **self._why_of(e)}
                     if isinstance(e, Unhandled) and message.get("is_event") and self._handlers.are_named_by(message):
-                        abort["names_handler"] = True  # so the event becomes a dead letter
+                        abort["names_handler"] = True  # so the event counts as failed
                     turn.add(abort)
                     intact_in = turn.session if isinstance(e, Unhandled) else None
 

@@ -25,8 +25,8 @@ bytes encode(const dead_letter_row& row);
 expected<dead_letter_row>
 decode_dead_letter_row(byte_view value); ///< errors: those of decode_fault and decode_envelope
 
-/// An entry in the list of the last inputs that have failed. An event that is no dead letter also has a number and its
-/// topic, so that an operator can retry it for as long as it is in the list.
+/// An entry in the list of the last inputs that have failed. Releases up to 0.10 have also listed the events that named
+/// no handler, each with a number and its topic. An operator can retry such an event for as long as it is in the list.
 struct set_aside_row {
   std::uint64_t count = 0; ///< of all entries so far
   time_ms at_ms = 0;
@@ -63,10 +63,9 @@ public:
   std::size_t keep(envelope message, fault_body why, const identity& node, std::uint64_t now_us);
 
   /// Adds a message to the list of the last ones that have failed, in the open turn. That is never its only copy.
-  /// An event can be retried by its `number`, unless that is 0.
-  void note_failed(const envelope& message, const error& why, time_ms now, std::uint64_t number = 0);
+  void note_failed(const envelope& message, const error& why, time_ms now);
 
-  /// Returns such an event, with the protocol of `pattern`. Error: `not_found`.
+  /// Returns the event of a set_aside_row, with the protocol of `pattern`. Error: `not_found`.
   expected<dead_letter> read_skipped_event(std::uint64_t number, const envelope& pattern) const;
 
   expected<dead_letter> read(std::uint64_t number) const; ///< error: `not_found`

@@ -37,6 +37,7 @@ struct open_turn {
   bool lacks_quota = false;                    ///< in the outbox
   bool is_asker_full = false;                  ///< the answer to its stored request alone exceeds the quota
   bool is_skipped = false;
+  bool is_recorded = false;                ///< its event counts as unhandled afterwards
   bool is_handled = false;                 ///< the host has committed it
   bool is_maintenance = false;             ///< it has no input, and runs a task of an operator or of the machine
   bool is_for_host = false;                ///< the host runs it, and ends it with `commit` or `abort`

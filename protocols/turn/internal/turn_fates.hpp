@@ -11,7 +11,8 @@ enum class input_kind : std::uint8_t {
   reliable,          ///< a caller waits for its outcome
   numbered,          ///< a durable sender keeps it
   durable_call,      ///< the same, and its asker can deal with an error
-  event,             ///< its topic has it
+  event,             ///< a log has it, so the engine records only its place if it rejects it
+  stored_event,      ///< an event that was skipped or is retried from the dead letters, or a gap
   postponed_request, ///< also one that a sibling has passed on
   postponed_event,
   // The engine has the only copy of these:
@@ -19,6 +20,11 @@ enum class input_kind : std::uint8_t {
   skipped,   ///< a one-way message
   forwarded, ///< a one-way message that a sibling has confirmed
 };
+
+/// Whether the later events of a topic wait while such an input waits.
+constexpr bool holds_up_topic(input_kind kind) {
+  return kind == input_kind::event || kind == input_kind::stored_event;
+}
 
 enum class turn_result : std::uint8_t {
   succeeded,
@@ -56,7 +62,8 @@ constexpr fates fates_of(input_kind kind) {
   case input_kind::reliable:          return {reject,      try_again, reject,      reject,      reject};
   case input_kind::numbered:          return {reject,      try_again, reject,      wait,        wait};
   case input_kind::durable_call:      return {reject,      try_again, reject,      wait,        reject};
-  case input_kind::event:             return {reject,      try_again, dead_letter, wait,        wait};
+  case input_kind::event:             return {reject,      try_again, reject,      wait,        wait};
+  case input_kind::stored_event:      return {reject,      try_again, dead_letter, wait,        wait};
   case input_kind::postponed_request: return {reject,      try_again, reject,      wait,        reject};
   case input_kind::postponed_event:   return {reject,      try_again, dead_letter, wait,        dead_letter};
   case input_kind::timer:             return {dead_letter, try_again, dead_letter, wait,        dead_letter};

@@ -51,14 +51,13 @@ struct turn_input {
   std::uint64_t arrival = 0;
   outbox_position position = {};
 
-  /// Returns the message for the handler of an event. `pattern` is a message from the engine to itself.
-  inbound message_of(const turn_event& event, inbound pattern);
   std::string name = {};   ///< the same each time that it comes; empty if it never comes again
   time_ms made_ms = 0;     ///< when it was sent, published or due
   std::string cursor = {}; ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
   std::uint64_t seq = 0;
   std::size_t event_bytes = 0;     ///< that it counts for queued_event_bytes_max
   time_ms put_off_ms = 0;          ///< when this event has first lacked quota
+  bool is_retried = false;         ///< an event of unhandled_events.hpp; the cursor has passed it
   bool is_counted = false;         ///< its next turn is among its stored tries
   bool is_scanned = false;         ///< a timer that `add_due_timers` has found
   bool lacks_pieces = false;       ///< a large message of a durable engine, whose pieces were lost in a restart
@@ -76,7 +75,9 @@ struct turn_input {
 
   /// Precondition: its turn is open, so that `in` is the message for the handlers of `engine`.
   bool is_event(const identity& engine) const { return !in.peer && in.message.destination != engine; }
-  std::uint64_t epoch() const { return from_sortable(cursor.substr(cursor.size() - 8)); } ///< of a causal event
+
+  /// Precondition: its kind is `event`.
+  chain_mark place() const { return {{in.message.source, from_sortable(cursor.substr(cursor.size() - 8))}, seq}; }
 
   /// Takes from the header of `in` all that the machine needs.
   void read_header();
@@ -133,6 +134,10 @@ public:
   expected<unit> unsubscribe(const identity& topic);
   expected<std::uint64_t> add(const turn_event& event, const inbound& pattern);
 
+  /// Adds an event that the cursor has passed. Error: `not_found` if the engine is no subscriber at present.
+  expected<unit> add_again(const turn_event& event, const inbound& pattern);
+  std::size_t count_retried() const; ///< the events of `add_again` that still wait for their turn
+
   /// Lets an event wait until `retry_ms`, and all later events of its topic behind it. Other inputs go on.
   void put_off(turn_input event, time_ms retry_ms);
   bool is_waiting(const identity& topic) const { return waiting_topics_.contains(topic); }
@@ -178,6 +183,8 @@ private:
     turn_action action;
   };
 
+  turn_input input_of(const turn_event& event, const inbound& pattern);
+  void queue_event(turn_input input);
   void drop_waiting(const identity& topic);
 
   turn_rows& rows_;

@@ -19,6 +19,7 @@
 #include "hanse/protocols/turn/internal/turn_access_control.hpp"
 #include "hanse/protocols/turn/internal/turn_sender.hpp"
 #include "hanse/protocols/turn/internal/turn_traces.hpp"
+#include "hanse/protocols/turn/internal/unhandled_events.hpp"
 
 namespace hanse::internal {
 
@@ -117,9 +118,11 @@ public:
   expected<unit> on_dead_letter(byte_view body);
   expected<unit> take_dead_letter(std::uint64_t number, bool sends_again);
 
-  /// Queues an event of refused_events.hpp again, unless the rule still refuses it. Error: `table_full`.
-  expected<unit> retry_refused(const turn_event& event);
-  expected<unit> drop_refused(const identity& topic, const identity& publisher);
+  /// Queues an event of unhandled_events.hpp again. It leaves its record in the turn that handles it.
+  /// Errors: those of turn_inputs::add_again.
+  expected<unit> retry_event(const turn_event& event) { return inputs_.add_again(event, own_message_); }
+  expected<unit> drop_events(std::uint64_t number) { return drop_unhandled(rows_, number); }
+
   void send(post message);        ///< a reliable one is part of the commit, and is repeated until it has an outcome
   void defer(turn_action action); ///< runs after the commit, in any thread
   void set_result(const stream_ref& message, errc result); ///< for the sender of a reliable one-way message
@@ -128,7 +131,7 @@ public:
   void note_large_answer(const envelope& request);
 
   /// The turn's message fits no handler. It is set aside if it is a timer or a reliable event, or comes from a
-  /// durable engine. An event that names a handler is meant for the engine, so it becomes a dead letter.
+  /// durable engine. An event that names a handler is meant for the engine, so it counts as failed.
   void set_unreadable(const error& why, bool is_named_event = false);
   void set_refused(const envelope& stored, const error& why); ///< its handler has returned an error
   void spoil(error why);                                      ///< makes `commit` fail
@@ -204,7 +207,7 @@ private:
   std::optional<inbound> begin_with(turn_input&& input);
   bool open_with(turn_input&& input);
   void refuse_access(const error& why);
-  expected<unit> note_refused(const turn_input& event);
+  void record_event(unhandled_cause cause, const error& why);
   bool is_first_with_its_key();
   expected<unit> finish_handling();
   void end_turn();

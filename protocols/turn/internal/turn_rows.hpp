@@ -43,7 +43,7 @@ enum class row_kind : char {
   waiting_caller = 'w',   ///< request, caller -> node, envelope
   set_aside = 'x',        ///< slot -> set_aside_message
   delivered_answer = 'y', ///< see delivered_answers.hpp
-  index = 'z',            ///< see kept_messages.hpp, failed_turns.hpp, refused_events.hpp, idempotency_rows.hpp
+  index = 'z',            ///< see kept_messages.hpp, failed_turns.hpp, unhandled_events.hpp, idempotency_rows.hpp
 };
 
 /// Whether a key begins with a row_kind, or with a letter that any release accepts.

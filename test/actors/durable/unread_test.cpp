@@ -1,6 +1,7 @@
 // Subscribers that read late or slowly, in a topic without a log, and events that a durable subscriber cannot read.
 #include "actors/durable/scripted.hpp"
 
+#include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/lab/world/disk.hpp"
@@ -130,11 +131,12 @@ struct versioned_reader {
   std::size_t* handled;
 };
 
-TEST_CASE_FIXTURE(lone_topic, "unread: an event that names a handler and does not fit it is a dead letter") {
+TEST_CASE_FIXTURE(lone_topic, "unread: an event that names a handler and does not fit it is retried from the log") {
   using first = versioned_reader<std::int64_t>;
   using second = versioned_reader<std::string>;
   const auto key = w.key("reader");
   std::size_t handled = 0;
+  REQUIRE(words().keep());
   REQUIRE(w["a"].spawn_engine<first::actor, first>({.key = key}, &handled));
   w.run_for(5000);
   REQUIRE(topics().publish(cursor.topic, shared_bytes{*encode_body(run_atom_v, std::string{"text"})}));
@@ -142,14 +144,17 @@ TEST_CASE_FIXTURE(lone_topic, "unread: an event that names a handler and does no
   REQUIRE(topics().publish(cursor.topic, shared_bytes{*encode_body(run_atom_v, std::int64_t{1})}));
   w.run_for(5000);
   CHECK(handled == 1);
-  const auto letters = given_up_messages(w["a"], key.identity(), 0, 10);
-  REQUIRE(letters->size() == 1); // the ignored kind takes no quota
+  const auto records = set_aside_messages(w["a"], key.identity());
+  REQUIRE(records->size() == 2);
+  CHECK(records->front().event_count == 100);
   restart();
   REQUIRE(w["a"].spawn_engine<second::actor, second>({.key = key}, &handled));
-  REQUIRE(send_again(w["a"], key.identity(), letters->front().number));
   w.run_for(5000);
+  REQUIRE(send_again(w["a"], key.identity(), records->back().retry_number));
   CHECK(handled == 2);
-  CHECK(given_up_messages(w["a"], key.identity(), 0, 10)->empty());
+  CHECK(send_again(w["a"], key.identity(), records->front().retry_number).code() == errc::engine_error);
+  REQUIRE(drop_given_up(w["a"], key.identity(), records->front().retry_number));
+  CHECK(set_aside_messages(w["a"], key.identity())->empty());
 }
 
 } // namespace unread_test

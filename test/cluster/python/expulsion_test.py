@@ -297,7 +297,7 @@ class Refusals(Partners):
         await subscribe({"identities": [self.ids["b"]]})
         [refused] = await failed()
         self.assertEqual(refused["source"], self.ids["c"])
-        self.assertIn("still refuses 100", await self.shell("engine", "retry", "orders", refused["number"], fails=True))
+        self.assertIn("skipped 100 of the 100 events again", await self.shell("engine", "retry", "orders", refused["number"], fails=True))
         await subscribe({"members_of": "lab"})
         await self.shell("engine", "retry", "orders", refused["number"])
         await self.settles(numbers, [100, *range(100)])

@@ -37,6 +37,11 @@ class SecondShop(FirstShop):
         self._store[lot] = True
 
 
+class BrokenShop(SecondShop):
+    def recalled(self, caller, lot: str) -> None:
+        raise RuntimeError("a bug")
+
+
 class Unread(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
@@ -91,24 +96,47 @@ class Unread(NodeTest):
         self.assertEqual((await ask(command="topic_events", subscription=kept, count=1))["events"][0]["body"], [0])
         self.assertEqual((await ask(command="topic_events", subscription=abandoned))["code"], "not_found")
 
+    async def findings(self):
+        found = json.loads(await self.shell("--json", "node", "doctor"))["findings"]
+        return {f["says"]: f["level"] for f in found if f["about"] == "messages"}
+
+    async def records(self):
+        failed = json.loads(await self.shell("--json", "engine", "failed", "shop"))["messages"]
+        return {m["events"]: m.get("number") or m["retry_number"] for m in failed}
+
     async def test_events_that_an_engine_could_not_read_are_retried_after_its_upgrade(self):
         logging.getLogger("hanse").setLevel(logging.CRITICAL)
+        await self.news.keep()
         shop = await self.owner.durable_engine("shop/1.0", name="shop")(FirstShop)
-        await (await self.news.subscribe()).aclose()  # returns when the node takes part in the topic
-        for event in [("moved", "text"), *[("ignored", i) for i in range(70)], ("recalled", "poison"), ("moved", 1)]:
-            await self.news.publish(*event)
-        await self.sees(shop, ["1"])
-        failed = json.loads(await self.shell("--json", "engine", "failed", "shop"))["messages"]
-        [letter] = [m for m in failed if "number" in m]  # the ignored kind takes no quota
-        [recall] = [m for m in failed if m["body"][0] == "recalled"]
-        self.assertEqual(letter["body"], ["moved", "text"])
-        self.assertIn("shop has ignored events", await self.shell("node", "doctor"))
+        await self.news.publish("moved", "text")
+        for lot in range(100):
+            await self.news.publish("recalled", f"r{lot}")
+            await self.news.publish("moved", lot)
+        await self.sees(shop, sorted(map(str, range(100))))
+        self.assertEqual(await self.findings(), {"shop has ignored 100 events that none of its handlers takes": "hint",
+                                                 "shop has failed on 1 events": "fault"})
+        records = await self.records()
+        self.assertIn("skipped 100 of the 100 events again", await self.shell("engine", "retry", "shop", records[100], fails=True))
+        self.assertEqual(await self.records(), records)
         await shop.stop()
         shop = await self.owner.durable_engine("shop/1.1", name="shop")(SecondShop)
-        for number in letter["number"], recall["retry_number"]:
+        for number in records.values():
             await self.shell("engine", "retry", "shop", number)
-        await self.sees(shop, ["1", "poison", "text"])
-        await self.shell("engine", "retry", "shop", recall["retry_number"], fails=True)
+        self.assertEqual(len(await self.owner.remote(shop).seen()), 201)
+        self.assertEqual(await self.records(), {})
+        await self.shell("engine", "retry", "shop", records[100], fails=True)
+
+    async def test_events_whose_handler_keeps_throwing_take_no_quota_and_hold_up_no_later_event(self):
+        logging.getLogger("hanse").setLevel(logging.CRITICAL)
+        await self.news.keep()
+        shop = await self.owner.durable_engine("shop/1.0", name="shop", store_quota_bytes=100_000)(BrokenShop)
+        for _ in range(10):
+            await self.news.publish("recalled", "x" * 20_000)
+        await self.news.publish("moved", 1)
+        await self.sees(shop, ["1"])
+        self.assertIn("has failed on 10 events", await self.shell("engine", "failed", "shop"))
+        await self.shell("engine", "drop", "shop", (await self.records())[10])
+        self.assertEqual(await self.findings(), {})
 
 
 if __name__ == "__main__":

@@ -125,7 +125,7 @@ class Fates(NodeTest):
 
     async def dead_letters(self, engine, key):
         listed = json.loads(await self.shell("--json", "engine", "failed", engine))["messages"]
-        return [m["number"] for m in listed if "number" in m and key in json.dumps(m["body"])]
+        return [m["number"] for m in listed if "number" in m and ("events" in m or key in json.dumps(m["body"]))]
 
     async def until(self, ask, what):
         for _ in range(1200):
@@ -155,6 +155,7 @@ class Fates(NodeTest):
             return self.remote(identity).remind
         if kind.endswith("event"):
             topic = await self.lab.topic(kind)
+            await topic.keep()
             await self.remote(identity).listen(kind)
             return lambda key, plan: topic.publish("work", key, plan)
         if kind == "forwarded":
@@ -174,9 +175,9 @@ class Fates(NodeTest):
         if kind == "skipped":
             await self.retry(kind, key)
         await self.await_tries(engine, key, len(plan))
-        if fate in ("rejected", "dead letter"):
+        if fate in ("rejected", "recorded", "dead letter"):
             self.assertEqual(await engine.effects(key), 0, key)
-        if fate == "dead letter":
+        if fate in ("recorded", "dead letter"):
             await self.retry(kind, key)
         if fate != "rejected":
             await self.until(lambda: engine.effects(key), f"{key} takes no effect")

@@ -223,7 +223,7 @@ void spread(rig& from, rig& to) {
 /// Opens a turn of `a` for an input of this kind.
 void bring(rig& a, rig& from, input_kind kind) {
   using enum input_kind;
-  const bool is_event = kind == event || kind == postponed_event;
+  const bool is_event = kind == event || kind == stored_event || kind == postponed_event;
   REQUIRE(a.machine->begin());
   if (is_event) REQUIRE(a.machine->subscribe(from.id, 0));
   if (kind == timer) REQUIRE(a.machine->set_timer("t", 0, bytes(1)));
@@ -245,7 +245,8 @@ void bring(rig& a, rig& from, input_kind kind) {
     REQUIRE((from.next() && !from.machine->moves().open("k").value() && from.end_turn()));
     a.receive(from.sent.back(), from.id);
   }
-  if (kind == skipped) REQUIRE((a.next() && a.machine->skip() && a.end_turn() && a.machine->begin() && a.end_turn()));
+  if (kind == skipped || kind == stored_event)
+    REQUIRE((a.next() && a.machine->skip() && a.end_turn() && a.machine->begin() && a.end_turn()));
   if (kind == postponed_request || kind == postponed_event) {
     REQUIRE(a.next());
     a.use_object([](turn_objects& objects) { REQUIRE(objects.postpone()); });
@@ -389,7 +390,7 @@ TEST_CASE("turns: a refused event is reported, and leaves nothing on the disk bu
     a.machine->push({topic.id, stranger.id, shared_bytes{bytes{refused}}, true, 1, seq, a.now_ms, true});
   CHECK_FALSE(a.next());
   CHECK(a.reports == std::vector<std::string>(50, "event_refused"));
-  CHECK(a.disk.size() <= rows_before + 2); // the cursor, and the range that an operator may retry
+  CHECK(a.disk.size() <= rows_before + 3); // the cursor, and a record with one run that an operator may retry
   CHECK(a.machine->place_in(topic.id)->cursor.mark_of({stranger.id, 1}) == 50);
   a.machine->push({topic.id, topic.id, shared_bytes{event_for("news")}, true, 1, 1, a.now_ms, true});
   CHECK(a.next());
@@ -420,7 +421,7 @@ TEST_CASE("turns: an event that has lacked room for seven days is set aside") {
     REQUIRE(a.next());
     a.machine->abort({errc::table_full, "the quota"}, false);
     a.pass(4 * day_ms);
-    CHECK(a.count(row_kind::set_aside) == set_aside);
+    CHECK(scan_unhandled_events(a.rows())->size() == set_aside);
   }
 }
 
@@ -757,7 +758,8 @@ TEST_CASE("turns: an input whose turn can never fit fails at once, and does not 
       a.machine->abort(why.error(), false);
       a.pass(outbox_retry_max_ms);
       CHECK_FALSE(a.next());
-      CHECK(a.count(row_kind::set_aside) == (kind == input_kind::unreliable ? 0 : 1));
+      const auto reported = a.count(row_kind::set_aside) + scan_unhandled_events(a.rows())->size();
+      CHECK(reported == (kind == input_kind::unreliable ? 0 : 1));
       CHECK(a.count(row_kind::dead_letter) == (fates_of(kind).failed == fate::dead_letter ? 1 : 0));
     }
 }
@@ -791,28 +793,103 @@ TEST_CASE("turns: a turn stores and sends no more than the node's memory allows"
   CHECK(a.machine->commit().code() == errc::too_long);
 }
 
-TEST_CASE("turns: failed events take their topic's share as dead letters, and a further one waits for a retry") {
-  rig a{1}, topic{2};
-  a.quota_bytes = 100'000;
-  a.boot();
-  REQUIRE((a.machine->begin() && a.machine->subscribe(topic.id, 0) && a.end_turn()));
-  for (const std::uint64_t seq : {1, 2}) {
-    a.machine->push({topic.id, topic.id, shared_bytes{bytes(30'000 + seq)}, true, 1, seq, a.now_ms});
-    REQUIRE(a.next());
-    a.machine->abort({errc::engine_error, "a bug"}, false);
-    a.perform();
+namespace {
+
+/// An engine that subscribes to one topic.
+struct subscriber : rig {
+  subscriber() : rig{1} { subscribe(); }
+
+  void subscribe() { REQUIRE((machine->begin() && machine->subscribe(topic, 0) && end_turn())); }
+
+  turn_event event(std::uint64_t number, const identity& publisher) const {
+    return {topic, publisher, shared_bytes{bytes(100)}, true, 1, number, now_ms, true};
   }
-  const auto kept = *scan_dead_letters(a.rows(), 0, 10);
-  REQUIRE(kept.size() == 1);
-  REQUIRE(a.machine->take_dead_letter_between_turns(kept[0].number, true));
-  a.pass(outbox_retry_max_ms);
-  for (const std::size_t size : {30'001, 30'002}) {
-    const auto event = a.next();
-    CHECK((event && event->message.destination == topic.id && event->message.body.size() == size));
-    REQUIRE(a.end_turn());
+
+  void fail_next() {
+    REQUIRE(next());
+    machine->abort({errc::engine_error, "a bug"}, false);
+    perform();
   }
-  CHECK(a.count(row_kind::set_aside) == 0);
-  CHECK(a.count(row_kind::dead_letter) + a.count(row_kind::skipped) + a.count(row_kind::share) == 0);
+
+  void retry(std::uint64_t number) {
+    REQUIRE(machine->run_between_turns([=, this](turn_machine& m) { return m.retry_event(event(number, topic)); }));
+    perform();
+  }
+
+  /// Returns how many events can be retried, and how many have been displaced.
+  std::pair<std::uint64_t, std::uint64_t> recorded() {
+    std::pair<std::uint64_t, std::uint64_t> counts;
+    for (const auto& record : scan_unhandled_events(rows()).value())
+      (record.has_places() ? counts.first : counts.second) += record.count;
+    return counts;
+  }
+
+  identity topic = key_pair::generate(random).identity();
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(subscriber, "turns: a retried event leaves its record in the turn that handles it, and only once") {
+  for (const std::uint64_t number : {1, 2, 3}) {
+    machine->push(event(number, topic));
+    fail_next();
+  }
+  CHECK(count(row_kind::set_aside) + count(row_kind::dead_letter) + count(row_kind::share) == 0);
+  retry(2);
+  REQUIRE(next());
+  boot(); // a crash during its turn
+  subscribe();
+  retry(2);
+  fail_next();
+  CHECK(recorded().first == 3);
+  retry(2);
+  retry(2);
+  REQUIRE((next() && end_turn()));
+  CHECK_FALSE(next());
+  const auto runs = *runs_of(rows(), scan_unhandled_events(rows())->at(0));
+  CHECK(runs == std::vector<chain_range>{{{topic, 1}, 1, 1}, {{topic, 1}, 3, 3}});
+  CHECK(machine->place_in(topic)->cursor.mark_of({topic, 1}) == 3);
+}
+
+TEST_CASE_FIXTURE(subscriber, "turns: a publisher's skipped events displace only its own, and those are counted") {
+  const auto flooder = key_pair::generate(random).identity();
+  machine->push(event(1, topic));
+  fail_next();
+  for (std::uint64_t run = 1; run <= unhandled_runs_max + 5; ++run) {
+    machine->push(event(2 * run, flooder));
+    fail_next();
+  }
+  CHECK(recorded() == std::pair<std::uint64_t, std::uint64_t>{unhandled_runs_max + 1, 5});
+  CHECK(*is_unhandled(rows(), topic, {{topic, 1}, 1}));
+  CHECK_FALSE(*is_unhandled(rows(), topic, {{flooder, 1}, 10}));
+  CHECK(*is_unhandled(rows(), topic, {{flooder, 1}, 12}));
+}
+
+TEST_CASE_FIXTURE(subscriber, "turns: too many publishers displace the idlest record, whose events are counted") {
+  machine->push(event(1, topic));
+  fail_next();
+  pass(1000);
+  for (std::size_t i = 0; i < unhandled_records_max; ++i) {
+    machine->push(event(1, key_pair::generate(random).identity()));
+    fail_next();
+  }
+  CHECK(recorded() == std::pair<std::uint64_t, std::uint64_t>{unhandled_records_max, 1});
+  CHECK_FALSE(*is_unhandled(rows(), topic, {{topic, 1}, 1}));
+  CHECK(count(row_kind::index) == (2 * unhandled_records_max) + 1);
+}
+
+TEST_CASE_FIXTURE(subscriber,
+                  "turns: an event that release 0.10 has stored is retried, and kept if it still fits no handler") {
+  disk[row_key(row_kind::set_aside, sortable(0))] =
+      encode_array(1U, now_ms, topic, to_bytes("no handler"), bytes(3), 77U, topic);
+  boot();
+  REQUIRE(machine->take_dead_letter_between_turns(77, true));
+  perform();
+  const auto retried = next();
+  REQUIRE((retried && retried->message.destination == topic && retried->message.body.size() == 3));
+  machine->set_unreadable({errc::schema_mismatch, "no handler"});
+  REQUIRE(end_turn());
+  CHECK(scan_dead_letters(rows(), 0, 10)->size() == 1);
 }
 
 TEST_CASE("turns: an order that asks two objects writes no row that it erases in the same commit") {
