@@ -214,7 +214,7 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
   }
   const auto owner = core->parts.lock();
   auto setup = std::make_shared<const block_setup>(block_setup{
-      options.storage, std::move(options.quotas), options.store.quota_bytes, owner && owner->is_temporary()});
+      options.storage, std::move(options.quotas), options.store.quota_bytes, !owner || owner->is_lasting()});
   using impl = block_actor::stateful_impl<block_shell>;
   const bool is_simulated = core->services->run_actors([] { return true; }); // then no actor may have its own thread
   const auto& threads = core->services->threads();
@@ -258,11 +258,9 @@ expected<content_kept> node_blocks::put_parts(const put_request& wish,
   }
   kept.content = *root;
   kept.bytes = progress.bytes;
-  HANSE_TRY(const auto wanted, wish.replicas ? *wish.replicas : to.call<std::uint32_t>(keep_atom_v, wish.domain));
-  if (wanted == 0) return kept;
-  HANSE_TRY(auto copies, replicate_put(to, {wish.domain, *root, wanted, kept.until}, kept.bytes, watch));
-  kept.replicas = std::move(copies.replicas);
-  return with_all_replicas(std::move(kept), wanted, copies.last_refusal);
+  if (wish.replicas == 0U) return kept;
+  HANSE_TRY(auto copies, replicate_put(to, {wish.domain, *root, wish.replicas, kept.until}, kept.bytes, watch));
+  return with_all_replicas(std::move(kept), wish, std::move(copies));
 }
 
 expected<content_kept> node_blocks::put(const put_request& wish, const content_source& source, const put_watch& watch) {

@@ -20,14 +20,18 @@ namespace hanse {
 /// By default, content is encrypted with a secret of this node. So the node stores equal content once, and nobody else
 /// can test whether it has put a given file.
 struct put_options {
-  /// How many other members must also keep it. By default none, or one if this node is temporary and the domain has
-  /// another member, because the content would end with this node.
+  /// How many other members must also keep it. By default, one member with a lasting disk gets a replica. The put waits
+  /// for that replica only if this node has no lasting disk itself.
   std::optional<std::uint32_t> replicas = {};
   std::uint64_t lease_ms = 0; ///< from now; 0: forever here, and at others for as long as they allow
   bool is_private = false;    ///< encrypt it with a random secret, so that it shares no block with any other put
   /// Encrypt it with the domain's secret, so that equal content of all members shares its blocks. Each member can then
   /// confirm a guess of the content. This excludes `is_private`.
   bool is_shared = false;
+};
+
+struct leave_options {
+  bool force = false; ///< leave even if the other members can get some events or files only from this node
 };
 
 struct get_options {
@@ -63,8 +67,9 @@ public:
   result<unit> await_members(std::size_t count, std::uint32_t timeout_ms = operation_timeout_ms) const;
 
   /// Leaves the domain, after the events that were published here. The node stops counting as a keeper of topics.
-  /// Error: `not_found`.
-  result<unit> leave() const;
+  /// It first waits some seconds for the members that are copying its events and files.
+  /// Errors: `not_found`, `permission_denied` (the others can get some events or files only from this node).
+  result<unit> leave(const leave_options& options = {}) const;
 
   // --- values, which all members see ---
 

@@ -279,7 +279,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   HANSE_TRY(auto transports,
             internal::node_transports::make(internal::builtin_transports_for(options, tuning), options, tuning));
   HANSE_CHECK(internal::open_data_dir(options, tuning));
-  auto parts = internal::part_owner::make(core, options, transports);
+  auto parts = internal::part_owner::make(core, options, transports, tuning.store || !options.data_dir.empty());
   core->key = options.key ? *options.key : core->make_passing_key(*tuning.environment.random);
   auto self = core->key->identity();
   auto* const loaded = remoting::of(system);

@@ -7,6 +7,7 @@
 #include "hanse/actors/carriers/spool_directory.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
+#include "hanse/actors/parts/internal/last_copies.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 
 namespace hanse::operate {
@@ -107,6 +108,15 @@ std::uint8_t level_of(const node& n, const identity& domain, const identity& mem
 identity node_of(const node& n, const identity& sender);
 std::uint64_t member_changes(const node& n);
 std::vector<node_core::place_in_domain> places_of(const node& n, const identity& member);
+
+/// Leaves a domain as a domain_handle does. Returns sentences about the events and files that only this node has.
+expected<std::vector<std::string>> leave_domain(const node& n, const identity& domain, bool force);
+
+/// First waits up to `wait_ms`, for as long as members that are online are copying events and files.
+expected<internal::left_behind> left_behind_in(const node& n, const identity& domain, std::uint32_t wait_ms);
+
+/// Finds the former members for which this node holds blocks that no present member is known to have put.
+expected<internal::replica_bytes> replicas_of_former_members(const node& n, const domain_report& domain);
 
 expected<unit> renew_topic(const node_parts& n, const bytes& advert); ///< also if it was removed
 

@@ -56,7 +56,7 @@ void run(std::uint64_t size_bytes, const fs::path& directory) {
     sample_source source;
     byte_view left;
     std::uint64_t made = 0;
-    kept = must(n.parts.blocks->put({.domain = advert.value.domain},
+    kept = must(n.parts.blocks->put({.domain = advert.value.domain, .replicas = 0},
                                     [&](std::span<std::byte> into) -> expected<std::size_t> {
                                       if (left.empty() && made < size_bytes) left = source.next(), made += piece;
                                       const auto size = std::min(into.size(), left.size());

@@ -9,11 +9,11 @@ namespace hanse {
 /// A request to store content. Without a flag, it is encrypted with a secret of this node.
 struct put_request {
   identity domain;
-  bool is_private = false;                   ///< as in put_options
-  std::uint64_t lease_ms = 0;                ///< from now; 0: forever here, and at others for as long as they allow
-  std::optional<std::uint32_t> replicas = 0; ///< as in put_options
-  bool is_shared = false;                    ///< as in put_options
-  bool is_event = false;                     ///< the body of a large event, whose secret every member must know
+  bool is_private = false;                    ///< as in put_options
+  std::uint64_t lease_ms = 0;                 ///< from now; 0: forever here, and at others for as long as they allow
+  std::optional<std::uint32_t> replicas = {}; ///< as in put_options
+  bool is_shared = false;                     ///< as in put_options
+  bool is_event = false; ///< the body of a large event: every member knows its secret, and it is no file
 };
 
 /// Content that is durable here, and the members that also keep it.
@@ -34,16 +34,17 @@ struct block_batch {
   std::uint64_t put = 0; ///< the token of the put that they belong to; 0: none
 };
 
-/// A request to copy content from this node to `replicas` other members.
+/// A request to copy content from this node to other members.
 struct replicate_request {
   identity domain;
   eris_capability content;
-  std::uint32_t replicas = 1;
+  std::optional<std::uint32_t> replicas = {}; ///< as in put_options
   time_ms until = 0;
 };
 
 struct spread_state {
   bool done = false;
+  std::uint32_t awaited = 0; ///< the replicas without which the put fails
   std::vector<content_replica> replicas;
   error last_refusal;
 };

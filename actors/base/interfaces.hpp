@@ -339,7 +339,7 @@ using block_actor = caf::typed_actor<
     caf::result<uint64_t>(remove_atom, get_request, bool),    // removes content; true: by force
     caf::result<uint64_t>(remove_atom, identity, identity),   // erases all of a domain, or of a member in it
     caf::result<uint64_t>(load_atom, std::string),            // copies the ledger there: returns the last position
-    caf::result<uint32_t>(keep_atom, identity),               // how many replicas a put has there by default
+    caf::result<void>(flush_atom, uint32_t),                  // waits up to that many ms for copies in the background
     caf::result<uint64_t>(keep_atom, replicate_request),      // copies to other members: returns a token
     caf::result<spread_state>(keep_atom, uint64_t, uint32_t), // answers when done, or after that many ms
     caf::result<uint64_t>(find_atom, get_request),            // fetches a stream: returns a token

@@ -5,6 +5,7 @@
 #include "hanse/crypto/encryption/mac.hpp"
 
 #include <algorithm>
+#include <format>
 
 namespace hanse {
 
@@ -44,21 +45,23 @@ expected<eris_key> secret_for(const put_request& wish, const node_core& core, co
 }
 
 /// The content stays, because an earlier put may have been confirmed with the same blocks. So the error names it.
-expected<content_kept> with_all_replicas(content_kept kept, std::uint32_t wanted, const error& refusal) {
+expected<content_kept> with_all_replicas(content_kept kept, const put_request& wish, spread_state copies) {
+  kept.replicas = std::move(copies.replicas);
   std::erase_if(kept.replicas, [](const content_replica& replica) { return !replica.complete; });
-  if (kept.replicas.size() >= wanted) return kept;
-  const auto why = refusal == errc::none ? "no more members are known" : to_string(refusal);
+  if (kept.replicas.size() >= copies.awaited) return kept;
+  const auto* nobody = wish.replicas ? "no more members are known" : "no member that could take it is reachable";
+  const auto why = copies.last_refusal == errc::none ? nobody : to_string(copies.last_refusal);
   return error{errc::threshold_not_met,
-               "the content is stored here and at " + std::to_string(kept.replicas.size()) + " of " +
-                   std::to_string(wanted) + " other members: " + why +
-                   ". Put it again when more members can store it, ask for fewer replicas, or remove " +
-                   to_urn(kept.content)};
+               std::format("{}the content is stored here and at {} of {} other members: {}. Put it again when more "
+                           "members can store it, ask for fewer replicas, or remove {}",
+                           wish.replicas ? "" : "this node has no lasting disk, so a put needs a replica, but ",
+                           kept.replicas.size(), copies.awaited, why, to_urn(kept.content))};
 }
 
-/// The content of a temporary node would be lost when that node stops.
-std::uint32_t block_shell::default_replicas(const identity& domain) const {
-  const auto e = entries_.find(domain);
-  return setup_->is_temporary && e != entries_.end() && !e->second.members.empty() ? 1 : 0;
+/// A lasting node makes the default replica in the background. Any other node would lose the content when it stops.
+std::uint32_t block_shell::awaited_replicas(const replicate_request& wish) const {
+  const auto e = entries_.find(wish.domain);
+  return wish.replicas.value_or(!setup_->is_lasting && e != entries_.end() && !e->second.members.empty() ? 1 : 0);
 }
 
 std::uint64_t block_shell::quota_of(const identity& domain) const {
@@ -119,7 +122,7 @@ expected<eris_capability> block_shell::encode_whole(const put_request& wish, con
   content_put put{store(), wish.domain, recommended_block_size(content.size()), secret, until, claim};
   const auto fed = put.feed(content, now());
   auto made = fed ? put.finish(now()) : fed.error();
-  if (made) HANSE_CHECK(own.finish(begun, made->root.reference));
+  if (made) HANSE_CHECK(wish.is_event ? own.finish_unlisted(begun) : own.finish(begun, made->root.reference));
   if (made || made.error() == errc::io_error) return made;
   HANSE_CHECK(own.abandon(begun, now()));
   return explain_refusal(wish.domain, made.error());
@@ -137,20 +140,20 @@ caf::result<content_kept> block_shell::put_whole(put_request wish, bytes content
     settle_commits(); // encode_whole has committed
     if (!made) return promise.deliver(to_caf(made.error()));
     kept.content = *made;
-    const auto wanted = wish.replicas.value_or(default_replicas(wish.domain));
     const auto answer_with = [this, promise](const expected<content_kept>& whole) {
       after_mirror([promise = promise, whole]() mutable {
         if (!whole) return promise.deliver(to_caf(whole.error()));
         promise.deliver(*whole);
       });
     };
-    if (wanted == 0) return answer_with(kept);
-    auto token = spread({wish.domain, kept.content, wanted, kept.until});
-    if (!token) return answer_with(with_all_replicas(kept, wanted, token.error()));
-    spreads_.at(*token).then = [answer_with, kept, wanted](const spread_state& s) mutable {
-      kept.replicas = s.replicas;
-      answer_with(with_all_replicas(kept, wanted, s.last_refusal));
+    if (wish.is_event || wish.replicas == 0U) return answer_with(kept);
+    const auto finish = [answer_with, kept, wish](const spread_state& s) {
+      answer_with(with_all_replicas(kept, wish, s));
     };
+    const replicate_request copies{wish.domain, kept.content, wish.replicas, kept.until};
+    const auto token = spread(copies);
+    if (!token) return finish({true, awaited_replicas(copies), {}, token.error()});
+    spreads_.at(*token).then = finish;
     answer_spread(*token, false);
   };
   compat::request(self_, domains_, caf::infinite, get_secret_atom_v, wish.domain)
@@ -281,18 +284,22 @@ content_replication::block_list block_shell::blocks_of(const own_content::put& p
 /// A folder is copied by the ledger's list of its blocks, so that its files share messages, commits and receipts.
 expected<std::uint64_t> block_shell::spread(const replicate_request& wish) {
   HANSE_TRY(auto* const e, open(wish.domain));
-  if (spreads_.size() >= block_spreads_max) return error{errc::table_full, "contents that are put elsewhere at once"};
+  const auto awaited = awaited_replicas(wish);
+  if (awaited != 0 && spreads_.size() >= block_spreads_max)
+    return error{errc::table_full, "contents that are put elsewhere at once"};
   const auto& root = wish.content.root.reference;
-  HANSE_CHECK(checked(disk_->own->want_replicas(wish.domain, root, wish.replicas)));
+  HANSE_CHECK(
+      checked(disk_->own->want_replicas(wish.domain, root, wish.replicas.value_or(put_ledger::default_replica))));
   HANSE_TRY(const auto folder, checked(disk_->own->put_of_folder(wish.domain, wish.content)));
   const auto token = ++last_token_;
   auto& s = spreads_[token];
   s.domain = s.put_domain = wish.domain;
   s.root = root;
   s.request = wish;
-  s.machine =
-      folder ? std::make_unique<content_replication>(*e->machine, root, blocks_of(*folder), wish.replicas, wish.until)
-             : std::make_unique<content_replication>(*e->machine, wish.content, wish.replicas, wish.until);
+  s.awaited = awaited;
+  s.machine = folder ? std::make_unique<content_replication>(*e->machine, root, blocks_of(*folder), awaited, wish.until)
+                     : std::make_unique<content_replication>(*e->machine, wish.content, awaited, wish.until);
+  s.machine->choose_among([this, wish] { return candidates_of(wish.domain, !wish.replicas); });
   go_on(wish.domain, {});
   return token;
 }
@@ -314,7 +321,7 @@ void block_shell::note_holders(const replicate_request& wish, const spread_state
   for (const auto& r : state.replicas)
     if (r.complete) holders.push_back(r.node);
   if (failed_ || !checked(disk_->own->add_holders(wish.domain, wish.content.root.reference, holders))) return;
-  if (const auto e = entries_.find(wish.domain); e != entries_.end() && holders.size() < wish.replicas)
+  if (const auto e = entries_.find(wish.domain); e != entries_.end() && holders.size() < wish.replicas.value_or(1))
     repair_soon(wish.domain, e->second);
 }
 
@@ -326,6 +333,7 @@ void block_shell::answer_spread(std::uint64_t token, bool waited_enough) {
   if ((!s.waiting && !s.then) || (!done && !waited_enough)) return;
   spread_state state;
   state.done = done;
+  state.awaited = s.awaited;
   state.replicas = s.machine->replicas();
   if (s.machine->last_refusal()) state.last_refusal = *s.machine->last_refusal();
   if (s.failed) state.last_refusal = *s.failed;

@@ -23,6 +23,11 @@ bool stores_nothing(const peer_info& member, const protocol_id& storage) {
   return lists(domain_protocol()) && !lists(storage) && !lists(blocks_protocol());
 }
 
+/// A member whose advert has not arrived lists no protocols.
+bool has_lasting_disk(const peer_info& member) {
+  return !member.protocols.empty() && !std::ranges::contains(member.protocols, transient_flag());
+}
+
 } // namespace
 
 void block_shell::domains_changed() {
@@ -145,8 +150,10 @@ void block_shell::take_members(const identity& domain, const std::map<identity, 
     e.members.insert(member);
   }
   auto sources = e.members;
+  const auto lasting_before = std::exchange(e.lasting, {});
   for (const auto& p : peers) {
     if (stores_nothing(p, e.protocol.id) && sources.erase(p.id) != 0) e.machine->allow_store(p.id, false);
+    if (sources.contains(p.id) && members.at(p.id) && has_lasting_disk(p)) e.lasting.insert(p.id);
     if (p.connected) e.machine->peer_up(p.id);
   }
   e.machine->set_block_sources(e.may_lack_members ? std::nullopt : std::optional{std::move(sources)});
@@ -154,7 +161,8 @@ void block_shell::take_members(const identity& domain, const std::map<identity, 
   if (shares_grow && !failed_ && !checked(disk_->own->forget_refusals(lineage_of(domain)))) return;
   const auto is_new = [&](const identity& member) { return members.contains(member) && !before.contains(member); };
   ask_holders_for_removals(is_new);
-  if (!std::exchange(e.knows_members, true) || e.members != before) check_replicas(is_new);
+  if (!std::exchange(e.knows_members, true) || e.members != before || e.lasting != lasting_before)
+    check_replicas(is_new);
   go_on(domain, std::move(out));
   core_->changes->raise();
 }

@@ -1,4 +1,4 @@
-// Keeps the number of replicas that a put has asked for. See block_shell.hpp.
+// Makes the default replica of a put, and keeps the number of replicas that a put has asked for. See block_shell.hpp.
 //
 // The ledger names the holders of each put. A holder counts until it leaves the domain, or says that it lacks the root
 // block, which it has got last. A member that is only away still counts. Copies need no keys, because the ledger lists
@@ -13,9 +13,25 @@ namespace hanse {
 namespace {
 
 constexpr time_ms repair_pause_ms = 5'000; ///< between two passes, each of which reads all requests for replicas
+constexpr std::chrono::milliseconds repair_poll_pause{5};
 constexpr std::size_t named_shortfalls_max = 8;
 
 } // namespace
+
+// --- who may get a replica ---
+
+/// Lasting members come first. The default replica must outlive this node, so it goes to another member only if neither
+/// this node nor any member lasts. A lasting node is in no hurry, and copies when it has a link.
+std::vector<identity> block_shell::candidates_of(const identity& domain, bool is_default) {
+  auto& e = entries_.at(domain);
+  auto all = e.machine->candidates(now());
+  const auto others = std::ranges::stable_partition(all, [&e](const identity& m) { return e.lasting.contains(m); });
+  if (!is_default) return all;
+  if (setup_->is_lasting || !e.lasting.empty()) all.erase(others.begin(), others.end());
+  if (setup_->is_lasting)
+    std::erase_if(all, [this](const identity& m) { return !core_->services->path_to(m).is_linked; });
+  return all;
+}
 
 // --- who still has a replica ---
 
@@ -75,12 +91,35 @@ void block_shell::repair_soon(const identity& domain, entry& e) {
   r.is_due = true;
   if (e.has_heir) r.found = {};
   if (r.pass || e.has_heir || !disk_->own->has_ledger()) return;
-  r.pass.emplace().lineage = lineage_of(domain);
+  r.pass = repair_state::one_pass{.lineage = lineage_of(domain), .after = {}, .refusers = {}, .found = {}};
   const auto wait_ms = r.next_pass_ms - std::min(r.next_pass_ms, now());
-  self_->run_delayed(std::chrono::milliseconds{std::min(wait_ms, repair_pause_ms)}, [this, domain] {
-    if (const auto found = entries_.find(domain); found != entries_.end()) found->second.repairs.is_due = false;
-    repair_next(domain);
-  });
+  self_->run_delayed(std::chrono::milliseconds{std::min(wait_ms, repair_pause_ms)},
+                     [this, domain] { begin_pass(domain); });
+}
+
+void block_shell::begin_pass(const identity& domain) {
+  const auto found = entries_.find(domain);
+  if (found == entries_.end()) return;
+  auto& r = found->second.repairs;
+  if (!r.pass || std::exchange(r.pass->has_begun, true)) return;
+  r.is_due = false;
+  repair_next(domain);
+}
+
+/// Skips the pauses between passes. It does not wait for a member that is away, which would only delay a stop.
+void block_shell::await_repairs(caf::typed_response_promise<void> promise, time_ms until) {
+  bool is_busy = false;
+  for (const auto& [domain, e] : entries_) {
+    begin_pass(domain);
+    const auto waits_for_link = [&](const auto& entry) {
+      const auto& s = entry.second;
+      return s.domain == domain && !s.request && !s.machine->replicas().empty() &&
+             !core_->services->path_to(s.machine->replicas().back().node).is_linked;
+    };
+    is_busy |= e.repairs.pass && std::ranges::none_of(spreads_, waits_for_link);
+  }
+  if (!is_busy || failed_ || now() >= until) return promise.deliver();
+  self_->run_delayed(repair_poll_pause, [this, promise, until] { await_repairs(promise, until); });
 }
 
 void block_shell::repair_next(const identity& domain) {
@@ -88,8 +127,10 @@ void block_shell::repair_next(const identity& domain) {
   if (failed_ || found == entries_.end() || !found->second.repairs.pass) return;
   auto& e = found->second;
   auto& pass = *e.repairs.pass;
+  const auto is_untried = [&pass](const identity& member) { return !pass.refusers.contains(member); };
+  const bool with_defaults = std::ranges::any_of(candidates_of(domain, true), is_untried);
   while (!pass.lineage.empty()) {
-    const auto next = checked(disk_->own->next_shortfall(pass.lineage.back(), pass.after, now()));
+    const auto next = checked(disk_->own->next_shortfall(pass.lineage.back(), pass.after, with_defaults, now()));
     if (!next) return;
     pass.after = *next ? (*next)->root : digest{};
     if (!*next)
@@ -110,8 +151,12 @@ bool block_shell::repair(const identity& domain, entry& e, const put_ledger::sho
   auto excluded = e.repairs.pass->refusers;
   excluded.insert(s.holders.begin(), s.holders.end());
   if (!checked(disk_->own->add_refusers_to(excluded, s.of, now()))) return true;
-  const auto is_excluded = [&excluded](const identity& member) { return excluded.contains(member); };
-  if (spreads_.size() >= block_spreads_max || std::ranges::all_of(e.machine->candidates(now()), is_excluded)) {
+  const auto candidates = [this, domain, excluded, is_default = s.wanted == put_ledger::default_replica] {
+    auto all = candidates_of(domain, is_default);
+    std::erase_if(all, [&excluded](const identity& member) { return excluded.contains(member); });
+    return all;
+  };
+  if (spreads_.size() >= block_spreads_max || candidates().empty()) {
     note_shortfall(e, s, s.holders.size());
     return false;
   }
@@ -120,9 +165,9 @@ bool block_shell::repair(const identity& domain, entry& e, const put_ledger::sho
   spread.domain = domain;
   spread.put_domain = s.of.domain;
   spread.root = s.root;
-  spread.machine =
-      std::make_unique<content_replication>(*e.machine, s.root, blocks_of(s.of), s.wanted - s.holders.size(), s.until);
-  spread.machine->exclude(std::move(excluded));
+  const auto missing = std::max(s.wanted, 1U) - s.holders.size();
+  spread.machine = std::make_unique<content_replication>(*e.machine, s.root, blocks_of(s.of), missing, s.until);
+  spread.machine->choose_among(candidates);
   spread.then = [this, domain, s](const spread_state& state) { end_repair(domain, s, state); };
   go_on(domain, {});
   return true;
@@ -146,7 +191,7 @@ void block_shell::end_repair(const identity& domain, const put_ledger::shortfall
   self_->run_delayed(std::chrono::milliseconds{0}, [this, domain] { repair_next(domain); });
 }
 
-/// Content that has never had more replicas than there are members lacks none.
+/// Content that has never had more replicas than there are members lacks none. Nor does a put that has asked for none.
 void block_shell::note_shortfall(entry& e, const put_ledger::shortfall& s, std::size_t replicas) {
   if (replicas >= std::min<std::size_t>(s.wanted, std::max<std::size_t>(s.reached, e.members.size()))) return;
   auto& found = e.repairs.pass->found;

@@ -41,6 +41,8 @@ block_actor::behavior_type block_shell::make_behavior() {
         const auto ask = [this, peer] {
           const auto has_peer = [&peer](const auto& e) { return e.second.members.contains(peer); };
           if (std::ranges::none_of(entries_, has_peer)) return;
+          const auto knows_it_lasts = [&peer](const auto& e) { return e.second.lasting.contains(peer); };
+          if (std::ranges::none_of(entries_, knows_it_lasts)) domains_changed(); // its advert may be new
           const auto is_peer = [&peer](const identity& member) { return member == peer; };
           ask_holders_for_removals(is_peer);
           check_replicas(is_peer);
@@ -84,7 +86,11 @@ block_actor::behavior_type block_shell::make_behavior() {
         return answer_after_mirror(erase(domain, member));
       },
       [this](load_atom, const std::string& ledger_copy) { return answer_of(begin_backup(ledger_copy)); },
-      [this](keep_atom, const identity& domain) { return default_replicas(domain); },
+      [this](flush_atom, std::uint32_t wait_ms) -> caf::result<void> {
+        auto promise = self_->make_response_promise<void>();
+        await_repairs(promise, now() + wait_ms);
+        return promise;
+      },
       [this](flush_atom) -> caf::result<void> {
         auto promise = self_->make_response_promise<void>();
         flush([promise](const expected<unit>& done) mutable {

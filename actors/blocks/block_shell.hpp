@@ -39,6 +39,11 @@ inline protocol_id removal_protocol() {
   return {"hanse.removal", 1, 0};
 }
 
+/// A node lists this in its advert if what it stores ends with its process: it has no disk, or is temporary.
+inline protocol_id transient_flag() {
+  return {"hanse.transient", 1, 0};
+}
+
 /// The store and its table. Made before the actor starts, and then used by it alone.
 struct block_disk {
   std::shared_ptr<block_table> table;
@@ -52,15 +57,15 @@ struct block_setup {
   storage_registry storage;
   std::map<identity, std::uint64_t> quotas;
   std::uint64_t quota_bytes = 0; ///< for domains without a quota of their own
-  bool is_temporary = false;     ///< the node leaves its domains when it stops
+  bool is_lasting = true;        ///< what the node stores outlives its process
 };
 
 /// Returns the convergence secret of a put. `of_domain` is a domain_actor's answer to `get_secret_atom`.
 /// Error: `bad_value` if the put is both private and shared.
 expected<eris_key> secret_for(const put_request& wish, const node_core& core, const std::vector<bytes>& of_domain);
 
-/// Returns the content of a put that has `wanted` complete replicas. Error: `threshold_not_met`, with `refusal`.
-expected<content_kept> with_all_replicas(content_kept kept, std::uint32_t wanted, const error& refusal);
+/// Returns the content of a put that has all the replicas that it waits for. Error: `threshold_not_met`.
+expected<content_kept> with_all_replicas(content_kept kept, const put_request& wish, spread_state copies);
 
 class block_shell {
 public:
@@ -87,6 +92,7 @@ private:
       digest after;
       std::set<identity> refusers;
       replica_shortfalls found;
+      bool has_begun = false;
     };
     std::map<identity, question> asked; ///< by holder
     std::optional<one_pass> pass;
@@ -110,6 +116,7 @@ private:
     std::unique_ptr<storage_protocol> machine;
     bool is_bridged = false; ///< `machine` is a bridged_storage, because other instances use other protocols
     std::set<identity> members;
+    std::set<identity> lasting; ///< the members whose adverts show that their disks last
     bool knows_members = false;
     bool may_lack_members = true; ///< further members may have blocks, although this node does not know them
     repair_state repairs;
@@ -147,6 +154,7 @@ private:
     digest root;
     std::map<identity, outcome> targets;      ///< by member
     std::optional<replicate_request> request; ///< none for a repair
+    std::uint32_t awaited = 0;                ///< see spread_state
     std::unique_ptr<content_replication> machine;
     std::optional<error> failed;
     std::optional<caf::typed_response_promise<spread_state>> waiting;
@@ -221,10 +229,13 @@ private:
   expected<unit> receive_removal(const identity& domain, const identity& from, byte_view body);
 
   // block_repairs.cpp
+  std::vector<identity> candidates_of(const identity& domain, bool is_default);
   void ask_holder(const identity& domain, entry& e, const identity& member);
   bool take_presence(const identity& domain, entry& e, const identity& from, byte_view body);
   void check_replicas(const std::function<bool(const identity&)>& is_asked);
   void repair_soon(const identity& domain, entry& e);
+  void begin_pass(const identity& domain);
+  void await_repairs(caf::typed_response_promise<void> promise, time_ms until);
   void repair_next(const identity& domain);
   bool repair(const identity& domain, entry& e, const put_ledger::shortfall& s);
   void end_repair(const identity& domain, const put_ledger::shortfall& s, const spread_state& state);
@@ -237,7 +248,7 @@ private:
   void take_returned(entry& e, const digest& name, const error& why);
 
   // block_content.cpp
-  std::uint32_t default_replicas(const identity& domain) const;
+  std::uint32_t awaited_replicas(const replicate_request& wish) const;
   expected<std::uint64_t> begin_put(const identity& domain, time_ms until);
   caf::result<void> put(const block_batch& b);
   expected<unit> finish_put(std::uint64_t token, const digest& root);

@@ -107,6 +107,12 @@ expected<unit> own_content::finish(const put& p, const digest& root) {
   return commit_and_list(root.view());
 }
 
+expected<unit> own_content::finish_unlisted(const put& p) {
+  HANSE_CHECK(store_.commit());
+  HANSE_CHECK(ledger_->unlist(p));
+  return ledger_->commit();
+}
+
 /// Cuts this node's lease on a block to its longest claim. Returns true if that has ended the lease.
 expected<bool> own_content::shorten_lease(const identity& domain, const digest& block, time_ms now) {
   HANSE_TRY(const auto leased, leased_until(domain, block));
@@ -354,9 +360,9 @@ expected<std::vector<digest>> own_content::held_by(const identity& member, const
 }
 
 expected<std::optional<put_ledger::shortfall>> own_content::next_shortfall(const identity& domain, const digest& after,
-                                                                           time_ms now) {
+                                                                           bool with_defaults, time_ms now) {
   HANSE_CHECK(open());
-  return ledger_->next_shortfall(domain, after, now);
+  return ledger_->next_shortfall(domain, after, with_defaults, now);
 }
 
 expected<std::vector<digest>> own_content::claims_after(const put& p, const digest& after, std::size_t count) {

@@ -50,6 +50,7 @@ enum ledger_statement : std::size_t {
   ledger_drop_domain_puts,
   ledger_find_put,
   ledger_finished,
+  ledger_unlist,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -138,8 +139,8 @@ sqlite_format ledger_format() {
        "SELECT DISTINCT root FROM holder WHERE member = ?1 AND root > ?2 ORDER BY root LIMIT ?3",
        ("SELECT wish.root, id, until, wanted, reached FROM wish CROSS JOIN put USING(root, domain)"
         " WHERE wish.domain = ?1 AND wish.root > ?2 AND until > ?3"
-        " AND wanted > (SELECT count(*) FROM holder WHERE domain = ?1 AND root = wish.root) ORDER BY wish.root LIMIT "
-        "1"),
+        " AND max(wanted, ?4) > (SELECT count(*) FROM holder WHERE domain = ?1 AND root = wish.root)"
+        " ORDER BY wish.root LIMIT 1"),
        "SELECT member FROM holder WHERE domain = ?1 AND root = ?2",
        "SELECT block FROM claim WHERE put = ?1 AND block > ?2 ORDER BY block LIMIT ?3",
        ("INSERT INTO removal(number, domain, block) SELECT row_number() OVER () +"
@@ -165,7 +166,8 @@ sqlite_format ledger_format() {
        "DELETE FROM put WHERE domain = ?1",
        "SELECT id FROM put WHERE root = ?2 AND domain = ?1",
        ("SELECT root, id, until, wanted, reached, domain FROM put LEFT JOIN wish USING(root, domain)"
-        " WHERE put.root BETWEEN ?1 AND ?2")},
+        " WHERE put.root BETWEEN ?1 AND ?2"),
+       "UPDATE put SET root = x'' WHERE id = ?1"},
       {ledger_with_removals, ledger_with_holders, ledger_with_refusals}};
   format.is_missed = true;
   return format;
@@ -194,6 +196,11 @@ expected<unit> put_ledger::finish(const put& p, const digest& root) {
   for (const auto step : {ledger_take_over_claims, ledger_set_root, ledger_drop_twin})
     HANSE_CHECK(sqlite_file::query(file_, step).number(1, p.id).blob(2, p.domain.wire()).blob(3, root.view()).run());
   return sqlite_file::query(file_, ledger_revoke_removal).number(1, p.id).run();
+}
+
+expected<unit> put_ledger::unlist(const put& p) {
+  HANSE_CHECK(file_.begin());
+  return sqlite_file::query(file_, ledger_unlist).number(1, p.id).run();
 }
 
 expected<std::optional<put_ledger::put>> put_ledger::find(const identity& domain, const digest& root) {
@@ -346,8 +353,9 @@ expected<std::vector<digest>> put_ledger::held_by(const identity& member, const 
 }
 
 expected<std::optional<put_ledger::shortfall>> put_ledger::next_shortfall(const identity& domain, const digest& after,
-                                                                          std::uint64_t now_ms) {
+                                                                          bool with_defaults, std::uint64_t now_ms) {
   sqlite_file::query q{file_, ledger_next_shortfall};
+  q.number(4, with_defaults ? 1 : 0);
   HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, after.view()).number(3, now_ms).step());
   if (!found) return std::optional<shortfall>{};
   HANSE_TRY(auto s, read_shortfall(q, domain));

@@ -4,7 +4,7 @@
 #include "hanse/actors/domains/internal/value_batch.hpp"
 #include "hanse/actors/durable/internal/turn_orders.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
-#include "hanse/actors/parts/internal/operation.hpp"
+#include "hanse/actors/parts/internal/leaving.hpp"
 #include "hanse/domains/content/folder_stream.hpp"
 #include "hanse/protocols/routing/internal/value_write.hpp"
 
@@ -204,17 +204,9 @@ auto basic_domain<Mode>::await_members(std::size_t count, std::uint32_t timeout_
 }
 
 template <class Mode>
-auto basic_domain<Mode>::leave() const -> result<unit> {
-  return perform<unit>(mode_, state_->parts, [domain = id()](const operation& op, const finish<unit>& done) {
-    op.ask<void>(op.actors().topics, std::tuple{flush_atom_v}, [=] {
-      op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, domain}, [=] {
-        // The domains tell other members once the store has it, and before they answer the next request.
-        op.ask<void>(op.core().store, std::tuple{write_atom_v, std::vector<record>{}}, [=] {
-          op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{get_advert_atom_v, domain},
-                                     [done](auto&) { done({}); });
-        });
-      });
-    });
+auto basic_domain<Mode>::leave(const leave_options& options) const -> result<unit> {
+  return perform<unit>(mode_, state_->parts, [domain = id(), options](const operation& op, const finish<unit>& done) {
+    internal::leave_domain(op, domain, options.force, [done](const std::vector<std::string>&) { done({}); });
   });
 }
 

@@ -2,6 +2,7 @@
 #include "hanse/actors/parts/internal/part_owner.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/domains/config/private_text.hpp"
@@ -18,6 +19,9 @@ namespace {
 
 /// Has a record if the node has started its domains on demand. It then continues in them after a restart.
 const std::string parts_table = "node-parts";
+
+/// How long a stop waits while files are being copied to other members. The copies go on after the next start.
+constexpr std::uint32_t copies_at_stop_ms = 5'000;
 
 expected<unit> make_data_dir(const std::filesystem::path& directory) {
   std::error_code failed;
@@ -83,12 +87,14 @@ caf::actor spawn_runner(const node_core& core) {
 }
 
 std::shared_ptr<part_owner> part_owner::make(std::shared_ptr<node_core> core, node_options& options,
-                                             const node_transports& transports) {
+                                             const node_transports& transports, bool has_disk) {
   auto owner = std::make_shared<part_owner>();
   core->parts = owner;
   owner->core_ = std::move(core);
   owner->options_ = options;
   owner->is_temporary_ = (!options.key && options.data_dir.empty()) || (options.parts && options.parts->is_temporary);
+  owner->is_lasting_ = has_disk && !owner->is_temporary_;
+  if (!owner->is_lasting_) add_protocols(options.speaks, {transient_flag()});
   const auto takes_links = [&transports](const std::string& address) { return transports.takes_links(address); };
   // Nobody can dial a node that does not listen, so it keeps links to all members of its domains.
   if (std::ranges::any_of(options.listen, takes_links)) add_protocols(options.speaks, {overlay_protocol()});
@@ -192,6 +198,7 @@ void part_owner::stop_topics() {
     std::lock_guard starting{start_mutex_};
     has_stopped_ = true;
   }
+  if (const auto running = blocks()) (void)ask<unit>(*core_, running->handle(), flush_atom_v, copies_at_stop_ms);
   const auto left = is_temporary_ && topics_ ? domains_to_leave() : std::set<identity>{};
   end_part(*core_, topics_);
   if (!left || left->empty()) return;

@@ -4,8 +4,8 @@
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/requests/backups.hpp"
+#include "hanse/domains/content/capability_text.hpp"
 #include "hanse/node/mirror/mirror_recovery.hpp"
-#include "hanse/text/capability_text.hpp"
 #include "hanse/text/quoting.hpp"
 
 namespace hanse::app {

@@ -138,10 +138,6 @@ content_replication::content_replication(storage_protocol& exchange, const diges
   capability_.root.reference = root;
 }
 
-void content_replication::exclude(std::set<identity> excluded) {
-  tried_ = std::move(excluded);
-}
-
 std::size_t content_replication::complete() const noexcept {
   return static_cast<std::size_t>(std::ranges::count(replicas_, true, &content_replica::complete));
 }
@@ -248,7 +244,7 @@ expected<unit> content_replication::pump(time_ms now, block_effects& out) {
       }
     if (alive() >= wanted_ || nobody_left_) return ok();
     nobody_left_ = true;
-    for (const auto& node : exchange_.candidates(now)) {
+    for (const auto& node : candidates_ ? candidates_() : exchange_.candidates(now)) {
       if (alive() >= wanted_) break;
       if (!tried_.insert(node).second) continue;
       nobody_left_ = false;

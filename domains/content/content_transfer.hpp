@@ -110,8 +110,11 @@ public:
   content_replication(storage_protocol& exchange, const digest& root, block_list list, std::size_t replicas,
                       time_ms until);
 
-  /// Never tries these members. Call it before `pump`.
-  void exclude(std::set<identity> excluded);
+  /// Returns the members to try, the best one first.
+  using member_list = std::function<std::vector<identity>()>;
+
+  /// Takes the members from `candidates` instead of from the storage protocol. Call it before `pump`.
+  void choose_among(member_list candidates) { candidates_ = std::move(candidates); }
 
   /// Sends more blocks. Call it at the start and after each burst of effects that brought a block_pushed.
   /// An error ends the replication: `not_found` (a block is not here), `io_error`, and those of eris_walk::enter.
@@ -144,6 +147,7 @@ private:
   std::vector<content_replica> replicas_; // same indices as targets_
   std::vector<target> targets_;
   block_list list_; ///< empty: the capability leads to the blocks
+  member_list candidates_;
   std::set<identity> tried_;
   std::optional<error> last_refusal_;
   bool nobody_left_ = false;

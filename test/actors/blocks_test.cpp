@@ -184,13 +184,14 @@ TEST_CASE_FIXTURE(block_fixture, "an engine stores and fetches content with type
   auto a = host(209), b = host(210);
   const auto domain = domain_of(252, {a.get(), b.get()});
   const auto content = content_of(3, 40'000);
-  auto kept = ask(a->blocks->handle(), put_atom_v, put_request{.domain = domain}, std::vector<bytes>{content});
+  auto kept =
+      ask(a->blocks->handle(), put_atom_v, put_request{.domain = domain, .replicas = 0}, std::vector<bytes>{content});
   REQUIRE(kept);
   auto got = ask(b->blocks->handle(), load_atom_v, get_request{.domain = domain, .content = kept->content});
   REQUIRE(got);
   CHECK(got->at(0) == content);
   // What is larger than one message may be is refused before it is fetched.
-  auto large = a->blocks->put({.domain = domain}, content_of(4, some));
+  auto large = a->blocks->put({.domain = domain, .replicas = 0}, content_of(4, some));
   REQUIRE(large);
   CHECK(b->blocks->get(domain, large->content, 1024 * 1024).code() == errc::too_long);
 }
@@ -210,14 +211,15 @@ TEST_CASE_FIXTURE(block_fixture, "encoding content in parallel pieces gives the 
       rest = rest.subspan(some_of);
       return some_of;
     };
-    auto kept = a->blocks->put({.domain = domain}, read, [&seen](const put_progress& p) {
+    auto kept = a->blocks->put({.domain = domain, .replicas = 0}, read, [&seen](const put_progress& p) {
       const auto grows = p.bytes >= seen;
       seen = p.bytes;
       return grows;
     });
     REQUIRE(kept);
     CHECK(kept->bytes == size);
-    auto whole = ask(a->blocks->handle(), put_atom_v, put_request{.domain = domain}, std::vector<bytes>{content});
+    auto whole =
+        ask(a->blocks->handle(), put_atom_v, put_request{.domain = domain, .replicas = 0}, std::vector<bytes>{content});
     REQUIRE(whole);
     CHECK(whole->content == kept->content);
     auto got = a->blocks->get(domain, kept->content, size);
@@ -239,11 +241,11 @@ TEST_CASE_FIXTURE(block_fixture, "a put ends when it is cancelled or its source 
     rest = rest.subspan(size);
     return size;
   };
-  CHECK(a->blocks->put({.domain = domain}, read, [&looks](const auto&) { return ++looks < 6; }).code() ==
+  CHECK(a->blocks->put({.domain = domain, .replicas = 0}, read, [&looks](const auto&) { return ++looks < 6; }).code() ==
         errc::cancelled);
   rest = content;
-  CHECK(a->blocks->put({.domain = domain}, read).code() == errc::io_error);
-  CHECK(a->blocks->put({.domain = domain}, content));
+  CHECK(a->blocks->put({.domain = domain, .replicas = 0}, read).code() == errc::io_error);
+  CHECK(a->blocks->put({.domain = domain, .replicas = 0}, content));
 }
 
 TEST_CASE_FIXTURE(block_fixture, "a get that a restart interrupted continues with the blocks that are in the store") {
@@ -255,7 +257,7 @@ TEST_CASE_FIXTURE(block_fixture, "a get that a restart interrupted continues wit
   {
     auto b = host(212, {.data_dir = dir.path});
     domain = domain_of(253, {a.get(), b.get()});
-    auto put = a->blocks->put({.domain = domain}, content);
+    auto put = a->blocks->put({.domain = domain, .replicas = 0}, content);
     REQUIRE(put);
     kept = *put;
     std::size_t came = 0;
@@ -286,7 +288,8 @@ TEST_CASE_FIXTURE(block_fixture, "two members encode equal content into the same
   const auto domain = domain_of(254, {a.get(), b.get()}, psk);
   const auto second = domain_of(255, {a.get(), b.get()}, other);
   const auto content = content_of(6, 50'000);
-  const auto put = [&](node_with_parts& h, const put_request& wish) {
+  const auto put = [&](node_with_parts& h, put_request wish) {
+    wish.replicas = 0;
     const auto kept = h.blocks->put(wish, content);
     REQUIRE(kept);
     return kept->content;
@@ -369,7 +372,7 @@ TEST_CASE_FIXTURE(block_fixture, "a domain can use a storage protocol that the p
   learn(270, {});
   CHECK(eventually([&] { return *trees == 1; }));
   const auto content = content_of(7, some);
-  auto kept = a->blocks->put({.domain = domain}, content);
+  auto kept = a->blocks->put({.domain = domain, .replicas = 0}, content);
   REQUIRE(kept);
   auto got = b->blocks->get(domain, kept->content, some);
   REQUIRE_MESSAGE(got, (got ? "" : to_string(got.error())));
@@ -402,8 +405,8 @@ TEST_CASE_FIXTURE(block_fixture, "a quota limits a domain's blocks, and blocks a
   options.store.lease_grace_ms = 0;
   auto a = host(219, {}, {.blocks = options});
   const auto domain = domain_of(259, {a.get()});
-  CHECK(a->blocks->put({.domain = domain}, content_of(8, some)).code() == errc::table_full);
-  auto kept = a->blocks->put({.domain = domain, .lease_ms = 1}, content_of(9, 10'000));
+  CHECK(a->blocks->put({.domain = domain, .replicas = 0}, content_of(8, some)).code() == errc::table_full);
+  auto kept = a->blocks->put({.domain = domain, .lease_ms = 1, .replicas = 0}, content_of(9, 10'000));
   CHECK(a->blocks->verify()->corrupt == 0);
   CHECK(eventually([&] {
     (void)a->blocks->collect();
@@ -448,14 +451,14 @@ TEST_CASE_FIXTURE(block_fixture, "after a disk failure, the node acknowledges no
   auto a = host(222, {.on_fatal = [&fatal](const error&) { ++fatal; }},
                 {.blocks = {.directory = dir.path, .vfs = disk.vfs()}});
   const auto domain = domain_of(261, {a.get()});
-  REQUIRE(a->blocks->put({.domain = domain}, content_of(10, some)));
+  REQUIRE(a->blocks->put({.domain = domain, .replicas = 0}, content_of(10, some)));
   CHECK(fatal == 0);
   disk.plan(test::disk_fault::io_error, 3); // the fourth write from here
-  auto failed = a->blocks->put({.domain = domain}, content_of(11, some));
+  auto failed = a->blocks->put({.domain = domain, .replicas = 0}, content_of(11, some));
   CHECK(failed.code() == errc::io_error);
   CHECK(failed.error().detail.find("block store") != std::string::npos);
   CHECK(eventually([&] { return fatal == 1; }));
-  CHECK(a->blocks->put({.domain = domain}, to_bytes("later")).code() == errc::io_error);
+  CHECK(a->blocks->put({.domain = domain, .replicas = 0}, to_bytes("later")).code() == errc::io_error);
 }
 
 } // namespace blocks_test

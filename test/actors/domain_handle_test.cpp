@@ -476,6 +476,23 @@ TEST_CASE("a member fetches a folder as a folder, and the bytes of its listing o
   CHECK(fs::file_size(files / "other") == must(joined.get(folder, {.is_raw = true})).size());
 }
 
+TEST_CASE("a member leaves only when another one has its files, or by force") {
+  test::world w{1};
+  const auto lab = must(w.start("a").create_domain("lab"));
+  const auto joined = must(w.start("b").join(lab.ticket()));
+  const auto film = must(joined.put(to_bytes("a film")));
+  SUBCASE("it waits for the default replica") {
+    must(joined.leave());
+  }
+  SUBCASE("a file has asked for no replica") {
+    must(joined.put(to_bytes("a draft"), {.replicas = 0}));
+    CHECK(joined.leave().code() == errc::permission_denied);
+    must(joined.leave({.force = true}));
+  }
+  w.crash("b");
+  CHECK(must(lab.get(film)) == to_bytes("a film"));
+}
+
 TEST_CASE("nodes join the domain of a signed draft, and a later draft changes that domain") {
   test::world w{1};
   for (const auto* name : {"a", "b", "c"}) w.start(name);

@@ -149,7 +149,7 @@ struct node_pair : test::node_process {
   bool shares_content() {
     bytes content(100'000);
     random.fill(content);
-    const auto urn = to_urn(member.blocks->put({domain}, content)->content);
+    const auto urn = to_urn(member.blocks->put({domain, false, 0, 0}, content)->content);
     const app::unique_fd file{::memfd_create("content", MFD_CLOEXEC)};
     ask("content_get", {{"content", urn}}, file.get());
     return text_of("/proc/self/fd/" + std::to_string(file.get())) == as_text(content);

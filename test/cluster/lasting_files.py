@@ -123,7 +123,7 @@ class LastingFiles(Case):
 
     def test_a_drain_fails_until_another_member_has_the_files(self):
         b = self.join("b")
-        file = self.put("b")
+        file = self.put("b", "--replicas", "0")
         self.assertIn("only copy of files", self.on("b", "node", "drain", status=1))
         self.restart("b")
         self.until(lambda: "hanse:" not in self.on("a", "get", file[0], "--keep", "--from", b, status=None))
@@ -149,11 +149,12 @@ class LastingFiles(Case):
 
     def test_the_content_of_a_left_domain_stays_and_can_be_removed(self):
         self.join("b")
-        first, second, _ = self.put("b"), self.put("b"), self.put("b")
+        first, second, _ = (self.put("b", "--replicas", "0") for _ in range(3))
         self.until(lambda: "hanse:" not in self.on("a", "put", "lab.json", "--replicas", "1", status=None))
         before = self.blocks_at("b")
         self.assertIn("domain leave", self.on("b", "block", "erase", "lab", "--force", status=1))
-        self.assertIn("only copy of files", self.on("b", "domain", "leave", "lab"))
+        self.assertIn("only copy of files", self.on("b", "domain", "leave", "lab", status=1))
+        self.assertIn("only copy of files", self.on("b", "domain", "leave", "lab", "--force"))
         self.restart("b")
         self.until(lambda: json.loads(self.on("b", "--json", "domain", "status"))["domains"][0]["role"] == "outside")
         self.assertEqual(self.blocks_at("b"), before)
@@ -195,6 +196,68 @@ class LastingFiles(Case):
         result = self.put("job")
         self.stop("job")
         self.check_has("a", result)
+
+    def await_members(self, count, *nodes):
+        for node in nodes:
+            self.until(lambda: json.loads(self.on(node, "--json", "block", "stat"))["domains"][0]["members"] == count)
+
+    def test_the_files_of_temporary_nodes_go_to_a_lasting_member(self):
+        jobs = "job1", "job2", "job3"
+        for job in jobs:
+            self.join(job, temporary=True)
+        self.await_members(4, "a", *jobs)
+        files = [self.put(job, *options) for job in jobs for options in [(), (), ("--replicas", "1")]]
+        files.append(self.put("job1", "--replicas", "3"))  # a number counts any member
+        for job in jobs:
+            self.stop(job)
+        for file in files:
+            self.check_has("a", file)
+        self.join("b")
+        self.assertIn("files of the former member", self.on("a", "domain", "leave", "lab", status=1))
+
+    def test_a_temporary_node_confirms_no_put_while_the_lasting_member_is_away(self):
+        self.join("job1", temporary=True)
+        self.join("job2", temporary=True)
+        self.await_members(3, "job1", "job2")
+        self.stop("a")
+        Path("file").write_text("a result")
+        self.assertIn("no lasting disk", self.on("job1", "put", "file", status=1))
+        self.assertEqual(self.blocks_at("job2"), [])
+        self.on("job1", "put", "file", "--replicas", "1")
+
+    def test_a_file_outlives_a_member_that_stops_or_leaves_at_once(self):
+        self.join("b")
+        self.join("c")
+        self.await_members(3, "a", "b", "c")
+        files = [self.put("b"), self.put("b")]
+        self.stop("b")
+        files += [self.put("a"), self.put("c"), self.put("c")]
+        for file in files[:2]:
+            self.check_has("a", file)
+        self.on("c", "domain", "leave", "lab")
+        self.stop("c")
+        for file in files[2:]:
+            self.check_has("a", file)
+
+    def test_doctor_names_a_file_until_a_lasting_member_has_room_for_it(self):
+        self.join("job", temporary=True)
+        self.join("small", blocks={"quota_bytes": 1 << 20})
+        self.await_members(3, "a", "small")
+        file = self.put("a", size=1_500_000)
+        self.assertIn(file[0][13:29], self.on("a", "node", "doctor"))
+        self.assertIn("only copy of files", self.on("a", "domain", "leave", "lab", status=1))
+        self.assertEqual(self.blocks_at("job"), [])
+        self.join("large")
+        self.until(lambda: "no replica" not in self.on("a", "node", "doctor"))
+        self.stop("a")
+        self.check_has("large", file)
+
+    def test_the_body_of_a_large_event_is_no_file_that_keeps_its_publisher_from_leaving(self):
+        self.join("b")
+        self.on("b", "topic", "create", "--domain", "lab", "--name", "news")
+        self.on("b", "pub", "news", "--stdin", input=json.dumps(["x" * 2_000_000]))
+        self.assertTrue(self.blocks_at("b"))
+        self.on("b", "domain", "leave", "lab")
 
     def test_the_node_refuses_a_put_whose_replica_finds_no_room(self):
         self.join("b", blocks={"quota_bytes": 1 << 20})

@@ -43,6 +43,9 @@ public:
   /// Makes the blocks of a put durable, and then its record.
   expected<unit> finish(const put& p, const digest& root);
 
+  /// The same for content that is no file. It gets no replica, no report names it, and it ends with its lease.
+  expected<unit> finish_unlisted(const put& p);
+
   /// Ends an unfinished put, and returns how many blocks the node no longer keeps for the domain.
   expected<std::uint64_t> abandon(const put& p, time_ms now);
 
@@ -89,7 +92,7 @@ public:
   expected<std::set<identity>> holders(const std::vector<identity>& domains);
   expected<std::vector<digest>> held_by(const identity& member, const digest& after, std::size_t count);
   expected<std::optional<put_ledger::shortfall>> next_shortfall(const identity& domain, const digest& after,
-                                                                time_ms now);
+                                                                bool with_defaults, time_ms now);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
 
   /// Returns the roots of up to `count` puts that have no holder. A member that has stored the root block here without

@@ -32,6 +32,9 @@ public:
   /// Gives a put its root block. It merges with an earlier put of the same content.
   expected<unit> finish(const put& p, const digest& root);
 
+  /// Ends a put without a root block. Its claims then count as unrecorded ones.
+  expected<unit> unlist(const put& p);
+
   /// Returns the finished put with this root, or nothing if there is none.
   expected<std::optional<put>> find(const identity& domain, const digest& root);
 
@@ -73,6 +76,9 @@ public:
 
   // --- how many replicas a finished put wants, and who holds them ---
 
+  /// What a put wants that has named no number of replicas: one lasting holder.
+  static constexpr std::uint32_t default_replica = 0;
+
   struct shortfall {
     put of;
     digest root;
@@ -89,7 +95,8 @@ public:
   expected<unit> drop_holder(const identity& domain, const identity& member, const std::optional<digest>& root);
   expected<unit> add_holders_to(std::set<identity>& all, const identity& domain);
   expected<std::vector<digest>> held_by(const identity& member, const digest& after, std::size_t count);
-  expected<std::optional<shortfall>> next_shortfall(const identity& domain, const digest& after, std::uint64_t now_ms);
+  expected<std::optional<shortfall>> next_shortfall(const identity& domain, const digest& after, bool with_defaults,
+                                                    std::uint64_t now_ms);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
   expected<std::vector<digest>> unreplicated(const identity& domain, std::size_t count, std::uint64_t now_ms);
 

@@ -32,7 +32,7 @@ class part_owner : public std::enable_shared_from_this<part_owner> {
 public:
   /// Adds to `options` what the node must advertise for its parts.
   static std::shared_ptr<part_owner> make(std::shared_ptr<node_core> core, node_options& options,
-                                          const node_transports& transports);
+                                          const node_transports& transports, bool has_disk);
 
   /// Keeps the transports, and ends their actors in `stop_others`.
   void own(node_transports transports) { transports_ = std::move(transports); }
@@ -47,7 +47,7 @@ public:
   /// Calls `then` when these parts run or have failed to start, perhaps in another thread. Never waits.
   void when_running(std::function<void(const expected<unit>&)> then);
 
-  /// A node stops in three steps: the topics, whose last events and archives need all the rest, then the router, then
+  /// A node stops in three steps: the topics and the copying of files, which need all the rest, then the router, then
   /// the other parts.
   void stop_topics();
   void stop_others();
@@ -63,6 +63,7 @@ public:
   std::shared_ptr<node_blocks> blocks() const; ///< null after `release`
 
   bool is_temporary() const noexcept { return is_temporary_; }
+  bool is_lasting() const noexcept { return is_lasting_; } ///< it has a disk, and is not temporary
   subscriber_ends& subscribers() const noexcept { return *subscribers_; }
 
 private:
@@ -74,7 +75,7 @@ private:
   node_options options_;
   node* node_ = nullptr;
   node_transports transports_;
-  bool is_temporary_ = false;
+  bool is_temporary_ = false, is_lasting_ = false;
   std::atomic<bool> has_stopped_ = false;
   const std::shared_ptr<subscriber_ends> subscribers_ = std::make_shared<subscriber_ends>();
 

@@ -342,7 +342,8 @@ void add_content_commands(CLI::App& program, command_context& context) {
   p.add_option("WHAT", put_to.what, "A file, a directory, or - for standard input")->required();
   p.add_option("--domain", put_to.request.domain, "The domain to store it in; needed only if the node is in several");
   p.add_option("--replicas", put_to.request.replicas,
-               "How many other members must store it, too; by default none, or one at a temporary node")
+               "How many other members must store it, too; by default one gets it in the background, and only a "
+               "temporary node waits for that")
       ->check(CLI::Range(0, 64));
   p.add_option("--lease", put_to.lease, "How long to keep it, such as 7d; by default for ever");
   auto* alone =

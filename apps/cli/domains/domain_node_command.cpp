@@ -286,7 +286,7 @@ void print_left(command_context& c, const domain_leave_request::reply& answer) {
 void add_operations(CLI::App& domain, command_context& context) {
   auto [leaving, leave] = about_domain<domain_leave_request>(domain, context, "leave", "Leave a domain", "",
                                                              "leave the domain", print_left);
-  leaving.add_flag("--force", leave.force, "Even if other members can get some events only from this node");
+  leaving.add_flag("--force", leave.force, "Even if other members can get some events or files only from this node");
   const auto add_removal = [&](const char* name, const char* about, const char* footer) {
     auto removal = add_command(domain, context, name, about, remove_member, footer);
     removal.first.add_option("DOMAIN", removal.second.domain, "The domain's identity, or its name")->required();

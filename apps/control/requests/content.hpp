@@ -24,7 +24,9 @@ struct content_put_request {
     f("private", is_private, "chooses [a random secret](content.md#who-can-recognise-content)");
     f("shared", is_shared, "chooses the domain's secret");
     f("lease_ms", lease_ms, "how long to store it; 0 means for ever").range(0, content_lease_max_ms);
-    f("replicas", replicas, "by default 0, or 1 at a temporary node").range(0, 64);
+    f("replicas", replicas,
+      "how many to wait for; without it, the content gets [the default replica](content.md#the-default-replica)")
+        .range(0, 64);
     f("folder", is_folder, "the descriptor gives [the stream of a directory](control.md#directories)");
   }
 

@@ -381,7 +381,7 @@ struct domain_leave_request {
 
   void fields(field_list& f) {
     f("domain", domain).required();
-    f("force", force, "even if other members can get some events only from this node");
+    f("force", force, "even if other members can get some events or files only from this node");
   }
 
   struct reply : domain_done {

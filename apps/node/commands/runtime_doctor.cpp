@@ -191,9 +191,11 @@ auto finding_of_events(const std::string& engine, internal::unhandled_cause caus
                    std::format("See `hanse engine failed`. {} and retry them, or drop them.", remedy), engine);
   };
   if (cause == internal::unhandled_cause::refused)
-    return as_hint(report("refused", std::format("the rule of {} has refused {} events", engine, count), "Change the rule"));
+    return as_hint(
+        report("refused", std::format("the rule of {} has refused {} events", engine, count), "Change the rule"));
   if (cause == internal::unhandled_cause::declined)
-    return as_hint(report("messages", std::format("{} has ignored {} events that none of its handlers takes", engine, count),
+    return as_hint(report("messages",
+                          std::format("{} has ignored {} events that none of its handlers takes", engine, count),
                           "Upgrade the engine"));
   return report("messages", std::format("{} has failed on {} events", engine, count), "Fix the engine");
 }
@@ -555,22 +557,23 @@ void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peer
 void report_unreplicated_puts(const node_parts& n, const block_domain_report& d, node_findings& findings) {
   const auto domain = d.unreplicated.empty() ? errc::not_found : n.domains->report(d.domain);
   if (!domain || (d.members < 2 && domain->role != domain_role::expelled)) return;
-  const auto named = unreplicated_puts(d, *domain);
+  const auto named = internal::unreplicated_puts(d, *domain);
   if (named.empty()) return;
   findings.push_back(as_note(finding(
       "last_copy", false, "puts of this node have no replica, among them those whose capabilities contain " + named,
-      "Before you give up this node, run `hanse get CAPABILITY --keep --from THIS_NODE` at another member.",
+      "Start a member that has a lasting disk and room, and this node copies them there. If a put has asked for no "
+      "replica, put the file again, or run `hanse get CAPABILITY --keep --from THIS_NODE` at another member.",
       to_short_string(d.domain))));
 }
 
 /// Names the replicas that nobody repairs, because the member that has put them is gone.
-expected<unit> report_replicas_of_former_members(const node_parts& n, const block_domain_report& d,
+expected<unit> report_replicas_of_former_members(const node_parts& n, const domain_report& domain,
                                                  node_findings& findings) {
-  HANSE_TRY(const auto former, former_members_with_replicas(n, d));
-  for (const auto& member : former)
+  HANSE_TRY(const auto former, operate::replicas_of_former_members(*n.node, domain));
+  for (const auto& [member, size] : former)
     findings.push_back(as_note(
         finding("last_copy", false,
-                "this node holds " + size_text(d.replicas.at(member).bytes) + " of replicas for the former member " +
+                "this node holds " + size_text(size) + " of replicas for the former member " +
                     shown_name_of(n, member) + ", and may have the last copy",
                 "Before you give up this node, run `hanse get CAPABILITY --keep` here for each file of that member. "
                 "The files then count as puts of this node.",
@@ -579,10 +582,11 @@ expected<unit> report_replicas_of_former_members(const node_parts& n, const bloc
 }
 
 expected<unit> examine_replicas(const node_parts& n, node_findings& findings) {
+  HANSE_TRY(const auto domains, n.domains->summaries());
+  for (const auto& domain : domains) HANSE_CHECK(report_replicas_of_former_members(n, domain, findings));
   HANSE_TRY(const auto report, n.blocks->report());
   for (const auto& d : report.domains) {
     report_unreplicated_puts(n, d, findings);
-    HANSE_CHECK(report_replicas_of_former_members(n, d, findings));
     if (d.shortfalls.count == 0) continue;
     std::string named;
     for (const auto& c : d.shortfalls.named)
@@ -634,7 +638,7 @@ expected<unit> examine_logs(const node_parts& n, const std::vector<peer_info>& p
     if (is_new) // a domain that is not loaded yet has nobody online
       if (auto found = online_members(n, members->first)) members->second = *std::move(found);
     for (const auto& keeper : r.keepers) {
-      const auto risk = risk_of_losing(r, keeper, self, members->second);
+      const auto risk = internal::risk_of_losing(r, keeper, self, members->second);
       if (!risk || (!risk->others.empty() && risk->offline.empty())) continue; // replicas that are online catch up
       const auto who = keeper.by == self ? "this node" : names_of_keepers({keeper.by}, peers);
       const auto* advice =
@@ -643,8 +647,9 @@ expected<unit> examine_logs(const node_parts& n, const std::vector<peer_info>& p
                 "member, and wait until `hanse node doctor` there no longer says this."
               : "Before you give up that node, start what is offline, and wait until `hanse node doctor` at the other "
                 "log replica no longer names the topic.";
-      findings.push_back(as_note(
-          finding("last_copy", false, who + " " + describe(n, *risk, shown_name_of(r)), advice, shown_name_of(r))));
+      findings.push_back(
+          as_note(finding("last_copy", false, who + " " + printable(describe_risk(*risk, shown_name_of(r), peers)),
+                          advice, shown_name_of(r))));
     }
   }
   return ok();

@@ -6,6 +6,7 @@
 #include "hanse/node/commands/rule_entries.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/config/domain_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
 
@@ -235,7 +236,6 @@ expected<domain_done> domain_assume_current(const node_parts& n, const domain_as
 
 /// A name means the successor in other commands. Here it may well mean the predecessor, so it must be unique.
 expected<domain_leave_request::reply> domain_leave(const node_parts& n, const domain_leave_request& r) {
-  constexpr std::chrono::seconds confirmation_wait_max{10};
   HANSE_TRY(const auto domain, resolve_domain(n, r.domain));
   HANSE_TRY(const auto all, n.domains->summaries());
   for (const auto& old : all)
@@ -243,20 +243,10 @@ expected<domain_leave_request::reply> domain_leave(const node_parts& n, const do
       return error{errc::bad_value, "several domains are called " + old.name + "; give the identity:\n  " +
                                         to_string(old.domain) + "  the predecessor\n  " + to_string(domain) +
                                         "  its successor"};
-  std::vector<std::string> left_behind;
-  if (const auto report = n.domains->report(domain)) {
-    const auto now = std::chrono::steady_clock::now();
-    HANSE_TRY(left_behind, events_only_here(n, *report, r.force ? now : now + confirmation_wait_max));
-    if (!left_behind.empty() && !r.force)
-      return error{errc::permission_denied,
-                   left_behind.front() + "; start the nodes that are away, or run `hanse topic keep` at another " +
-                       "member. `hanse domain leave --force` takes these events away from the domain"};
-    HANSE_TRY(const auto files, files_only_here(n, *report));
-    left_behind.insert(left_behind.end(), files.begin(), files.end());
-  }
-  HANSE_CHECK(n.domains->leave(domain));
+  auto left_behind = operate::leave_domain(*n.node, domain, r.force);
+  if (!left_behind) return error{left_behind.code(), printable(left_behind.error().detail)}; // it names other nodes
   domain_leave_request::reply reply{{domain, "leave"}};
-  if (!left_behind.empty()) reply.left_behind = std::move(left_behind);
+  if (!left_behind->empty()) reply.left_behind = *std::move(left_behind);
   return reply;
 }
 
@@ -368,7 +358,7 @@ expected<domain_checkpoint_request::reply> domain_checkpoint(const node_parts& n
     reply.no_archive = "the history is over " + std::to_string(archive_bytes_max >> 20) + " MiB";
   } else {
     // Kept for ever: new members need the dropped payloads until the next checkpoint.
-    const auto kept = n.blocks->put({.domain = domain}, proposal.archive);
+    const auto kept = n.blocks->put({.domain = domain, .replicas = 0}, proposal.archive);
     if (kept)
       proposal.request.archive = encode(kept->content);
     else

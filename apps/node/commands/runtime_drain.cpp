@@ -3,7 +3,6 @@
 #include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/node/commands/engine_names.hpp"
-#include "hanse/node/commands/last_copies.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/hosting/engine_host.hpp"
 #include "hanse/node/objects/failed_messages.hpp"
@@ -49,7 +48,7 @@ expected<std::vector<std::string>> list_undelivered(const node_parts& n, const e
       auto says = names.brief(e.id) + " has not delivered " + std::to_string(count) + " of its messages to " +
                   names.brief(receiver) + ". Messages to that receiver may wait if they come from ";
       for (const auto& follower : followers) says += names.brief(follower) + ", and from ";
-      list.push_back(printable(says + "an engine that has heard of these", left_behind_line_max));
+      list.push_back(says + "an engine that has heard of these");
     }
   return list;
 }
@@ -60,7 +59,8 @@ expected<unit> hand_over(const node_parts& n, const node_life& life, const engin
   HANSE_CHECK(await_deliveries(n, life, end));
   std::string says;
   const auto add = [&says](const std::vector<std::string>& left, const char* remedy) {
-    for (std::size_t i = 0; i < std::min(left.size(), left_behind_named_max); ++i) says += "\n  " + left[i];
+    for (std::size_t i = 0; i < std::min(left.size(), left_behind_named_max); ++i)
+      says += "\n  " + printable(left[i], left_behind_line_max);
     if (left.size() > left_behind_named_max)
       says += "\n  and " + std::to_string(left.size() - left_behind_named_max) + " more";
     if (!left.empty()) says += std::string{"\n    "} + remedy;
@@ -68,12 +68,14 @@ expected<unit> hand_over(const node_parts& n, const node_life& life, const engin
   HANSE_TRY(const auto messages, list_undelivered(n, names));
   add(messages, "Start its programs, too. To give the messages up, run `hanse engine delete --force SENDER`, or "
                 "`hanse engine resume RECEIVER --end-waiting` at the receiver's node.");
-  HANSE_TRY(const auto domains, n.domains->reports());
+  HANSE_TRY(const auto domains, n.domains->summaries());
   for (const auto& domain : domains) {
-    HANSE_TRY(const auto events, events_only_here(n, domain, life.is_ending() ? steady_now() : end));
-    add(events, "Start the nodes that are away, or run `hanse topic keep` at another member.");
-    HANSE_TRY(const auto files, files_only_here(n, domain));
-    add(files, "Run `hanse get CAPABILITY --keep --from THIS_NODE` at another member.");
+    const auto rest = std::chrono::ceil<std::chrono::milliseconds>(end - steady_now()).count();
+    const auto wait_ms = life.is_ending() || rest < 0 ? 0 : static_cast<std::uint32_t>(rest);
+    HANSE_TRY(const auto left, operate::left_behind_in(*n.node, domain.domain, wait_ms));
+    add(left.events, "Start the nodes that are away, or run `hanse topic keep` at another member.");
+    add(left.files, "Start a member that has a lasting disk and room, or run `hanse get CAPABILITY --keep --from "
+                    "THIS_NODE` at another member.");
   }
   if (says.empty()) return ok();
   return error{errc::truncated,

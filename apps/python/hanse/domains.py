@@ -68,7 +68,7 @@ class Domain:
             self.ticket = (await self._node._link.look("domain_invite", domain=await self._present()))["ticket"]
 
     async def leave(self, *, force: bool = False) -> list[str]:
-        """Leaves the domain. If other members can get some events only from this node, that needs `force`.
+        """Leaves the domain. If other members can get some events or files only from this node, that needs `force`.
         Returns sentences about the events and files that only this node has."""
         left = await self._node._link.ask("domain_leave", domain=await self._present(), force=force)
         return list(left.get("left_behind", ()))

@@ -240,7 +240,8 @@ class Node(Administration):
     async def put(self, content: transfers.Content, *, domain: str = "", replicas: int | None = None, shared: bool = False,
                   private: bool = False, lease: float | None = None, progress: transfers.Progress = None) -> str:
         """Stores bytes, or what a file object reads, in a domain, with copies at `replicas` other members. Returns its
-        capability. By default, only a temporary node asks for a copy. Too few copies raise the error `threshold_not_met`.
+        capability. By default, a member with a lasting disk gets a copy, for which only a temporary node waits.
+        Too few copies raise the error `threshold_not_met`.
 
         With `shared`, equal content of all members shares its blocks, so each member can confirm a guess of it. With
         `private`, it shares blocks with no other put. The nodes keep it for `lease` seconds, or by default for ever.

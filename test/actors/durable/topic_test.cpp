@@ -289,7 +289,7 @@ TEST_CASE("subscribers do not wait for a keeper that has left the domain") {
     t.restart("leaver");
   }
   SUBCASE("while it runs") {}
-  REQUIRE(t.w["leaver"].domain("lab")->leave());
+  REQUIRE(t.w["leaver"].domain("lab")->leave({.force = true}));
   t.w.run_for(15'000);
   CHECK(t.w["founder"].parts()->topics->report(t.words_at("founder").id())->keepers.size() == 1);
   t.subscribe_at("founder", topic_history_max);
@@ -302,7 +302,7 @@ TEST_CASE("a keeper that has left the domain returns with its log") {
   plain_topic_world t{{"founder", "leaver"}};
   REQUIRE(t.words_at("leaver").keep());
   REQUIRE(t.words_at("leaver").publish("old"));
-  REQUIRE(t.w["leaver"].domain("lab")->leave());
+  REQUIRE(t.w["leaver"].domain("lab")->leave({.force = true}));
   t.w.run_for(15'000);
   REQUIRE(t.w["leaver"].join(t.w["founder"].domain("lab")->ticket()));
   t.w.run_for(15'000);

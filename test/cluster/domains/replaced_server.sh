@@ -19,9 +19,9 @@ on ann topic keep issues --age 1h >/dev/null
 for i in $(seq 10); do for topic in issues notes; do on ann pub $topic --body "[$i]" >/dev/null; done; done
 for topic in issues notes; do until_says '"events": 10' on old --json topic show $topic; done
 echo minutes >minutes.txt
-file=$(value "$(on old --json put minutes.txt --private)" content)
+file=$(value "$(on old --json put minutes.txt --private --replicas 0)" content)
 mkdir -p photos/may && seq 30000 >photos/may/first && touch photos/empty
-tree=$(value "$(on old --json put photos --private)" content)
+tree=$(value "$(on old --json put photos --private --replicas 0)" content)
 crash bob
 
 # The new server joins.

@@ -90,7 +90,7 @@ class Folders(NodeTest):
 
     async def test_a_killed_get_leaves_no_file_under_its_name_and_the_next_one_finishes(self):
         source = self.make("many", {f"{i}": 4 * MIB for i in range(8)})
-        capability = await self.lab.put_folder(source)
+        capability = await self.lab.put_folder(source, replicas=0)
         get = await asyncio.create_subprocess_exec(*self.command("get", capability, "-o", self.out / "copy", at="b"))
         while not any(self.out.glob(".hanse-*/folder/0")):
             await asyncio.sleep(0.001)

@@ -127,7 +127,7 @@ void club::checkpoint(const person& maker) {
   await("a member makes a checkpoint", [&] {
     auto proposal = parts.domains->propose_checkpoint(domain());
     if (!proposal) return false;
-    const auto kept = parts.blocks->put({.domain = domain()}, proposal->archive);
+    const auto kept = parts.blocks->put({.domain = domain(), .replicas = 0}, proposal->archive);
     if (kept) proposal->request.archive = encode(kept->content);
     const auto signature = sign_single(owner(), checkpoint_statement(domain(), proposal->request));
     if (!parts.domains->checkpoint(domain(), proposal->request, {signature}, 3)) return false;

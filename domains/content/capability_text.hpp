@@ -3,7 +3,7 @@
 
 #include "hanse/domains/content/eris.hpp"
 
-namespace hanse::app {
+namespace hanse {
 
 /// Returns a text that every capability with this root block contains. A node does not know the whole capability.
 inline std::string part_of_capability(const digest& root) {
@@ -12,4 +12,4 @@ inline std::string part_of_capability(const digest& root) {
   return to_urn(any).substr(std::string_view{"urn:eris:"}.size() + 4, 16); // four characters hold block size and level
 }
 
-} // namespace hanse::app
+} // namespace hanse
