@@ -75,7 +75,6 @@ expected<hosted<caf::strong_actor_ptr>> host_plain(const std::shared_ptr<node_co
 expected<hosted<caf::strong_actor_ptr>> host_durable(const std::shared_ptr<node_core>& core, hosting how,
                                                      std::uint32_t restarts, engine_options options,
                                                      const engine_interface& interface, durable_factory make) {
-  HANSE_CHECK(core->check_whole("a durable engine"));
   HANSE_TRY(options.key, key_of_durable(*core, options));
   const auto hosted_as = [&](const identity& id) {
     return hosted<caf::strong_actor_ptr>{remote_handle(*core, interface, core->services->self, id, {}), id};

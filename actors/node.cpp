@@ -134,7 +134,9 @@ expected<unit> start_without_parts(node_core& core, node_options options, node_t
   core.advert.value.name = std::move(options.name);
   core.services = std::make_shared<node_services>(core.system, core.key->identity(), options.log,
                                                   std::move(options.sink), std::move(tuning.environment));
-  core.durable = std::make_shared<internal::durable_engines>(nullptr, core.services->capacity().uncommitted_bytes);
+  core.durable = std::make_shared<internal::durable_engines>(tuning.store, core.services->capacity().uncommitted_bytes);
+  core.store = internal::spawn_on<store_actor, store_actor::stateful_impl<store_shell>>(nullptr, core.system,
+                                                                                        tuning.store, core.services);
   core.router = caf::actor_cast<router_actor>(tuning.stand_in_router(core));
   core.posts = std::make_shared<post_queue>(std::make_shared<router_actor>(core.router));
   core.catalog = std::make_shared<internal::engine_catalog>();
@@ -269,8 +271,11 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto tuning = options.tuning ? *options.tuning : node_tuning{};
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
   if (tuning.stand_in_router) {
+    const auto on_start = std::move(options.on_start);
     HANSE_CHECK(start_without_parts(*core, std::move(options), std::move(tuning)));
-    return std::unique_ptr<node>{new node{core}};
+    std::unique_ptr<node> started{new node{core}};
+    if (on_start) HANSE_CHECK(on_start(*started));
+    return started;
   }
   HANSE_CHECK(internal::add_plugin_parts(options));
   HANSE_CHECK(internal::apply_limits(options, tuning));
@@ -467,6 +472,7 @@ bool node::stop() {
   if (!parts_) { // see node_tuning::stand_in_router
     compat::anon_send(core_->router, stop_atom_v);
     core_->end_owned();
+    caf::anon_send_exit(core_->store, caf::exit_reason::user_shutdown);
     return true;
   }
   core_->release_users();

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/base/internal/log_losses.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/carriers/spool_directory.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"

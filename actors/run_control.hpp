@@ -1,5 +1,5 @@
 // Gives a plug-in one object for each simulated run, which all its engines share and which sees the whole network. Such
-// a control sets engines up, or observes them, as in PeerSim. docs/guide/plugins.md has an example.
+// a control sets engines up, observes them or checks them, as in PeerSim. docs/guide/plugins.md has an example.
 #pragma once
 
 #include "hanse/actors/engine/event_field.hpp"
@@ -8,11 +8,19 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 namespace hanse {
+
+/// An event that an engine has reported with engine_context::event.
+struct engine_event {
+  std::size_t number = 0; ///< names it in `run_view::expect`
+  std::string node, engine, name;
+  std::map<std::string, std::string> fields;
+};
 
 /// What a control knows of its run. The simulator runs one thing at a time, so a control needs no lock.
 class run_view {
@@ -38,6 +46,10 @@ public:
 
   /// Reports an event for the scenario's figures and steps, as engine_context::event does. It belongs to no node.
   virtual void event(const std::string& name, const std::vector<event_field>& fields = {}) = 0;
+
+  /// Fails the run unless `holds`. The story and the picture of the failure begin at the `blamed` events. `what` must
+  /// be the same for each failure of one check, because the search shrinks a run for as long as it stays the same.
+  virtual void expect(bool holds, const std::string& what, const std::vector<std::size_t>& blamed = {}) = 0;
 };
 
 /// The base of a control. Its constructor takes a `run_view&`, which lasts as long as the control. A control outlives
@@ -49,6 +61,9 @@ public:
   /// These are called right after `run_view::alive` has changed.
   virtual void node_started(const std::string& /*node*/) {}
   virtual void node_ended(const std::string& /*node*/) {}
+
+  /// Is called for each event of an engine that is not faulty.
+  virtual void reported(const engine_event&) {}
 };
 
 namespace internal {

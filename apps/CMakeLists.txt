@@ -23,14 +23,28 @@ endfunction()
 # The parts of the simulator that need neither nodes nor CAF: the network, scenarios, judges, and trials of protocols.
 hanse_layer(sim_core
   FOLDERS ${lab_CORE}
-  USES hanse::crypto hanse::protocols hanse::transport hanse::domains)
+  USES hanse::crypto hanse::protocols hanse::transport hanse::domains
+  USES_PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
+foreach(file page.html stores.js view.js)
+  file(READ lab/picture/page/${file} page_${file})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS lab/picture/page/${file})
+endforeach()
+string(REPLACE "@SCRIPTS@" "${page_stores.js}${page_view.js}" page "${page_page.html}")
+file(CONFIGURE OUTPUT picture_page.cpp @ONLY CONTENT [[#include <string_view>
+namespace hanse::sim {
+std::string_view picture_page() { return R"~~(@page@)~~"; }
+}
+]])
+target_sources(hanse_sim_core PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/picture_page.cpp)
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/picture_page.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 file(GLOB files CONFIGURE_DEPENDS lab/faults/*_faults.hpp)
 hanse_gather(hanse_sim_core fault_files hanse::sim fault_file plan/fault_type.hpp ${files})
 
 # The simulator: whole nodes under a seed, for scenarios and for tests of engines. hanse::test is another name for it.
 hanse_layer(sim
   FOLDERS ${lab_NODES}
-  USES hanse::actors hanse::sim_core)
+  USES hanse::actors hanse::sim_core
+  USES_PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
 add_library(hanse_test INTERFACE)
 add_library(hanse::test ALIAS hanse_test)
 set_target_properties(hanse_test PROPERTIES EXPORT_NAME test)
@@ -85,7 +99,6 @@ hanse_embed(plugin_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/plugin CMakeL
   transport.cpp.in transport.json.in carrier.cpp.in carrier.json.in policy.cpp.in policy.json.in
   dissemination.cpp.in dissemination.json.in storage.cpp.in storage.json.in)
 hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/cli/completion bash zsh fish)
-hanse_embed(trace_page_files ${CMAKE_CURRENT_SOURCE_DIR}/lab/record/page page.html causes.js stores.js view.js)
 hanse_embed(plot_script ${CMAKE_CURRENT_SOURCE_DIR}/lab/figures plots.py)
 hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/cli/watch/dashboard
   elements.js page.html page.js sections.js style.css topology.js)

@@ -1,6 +1,7 @@
 #include "hanse/actors/base/post_queue.hpp"
 
 #include "hanse/actors/base/internal/departures.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/protocols/wire/internal/envelope_parts.hpp"
 
 namespace hanse {
@@ -24,7 +25,13 @@ void append_to_burst(bytes& bodies, byte_view header, byte_view arguments) {
 
 } // namespace
 
+void internal::note_sending(const envelope& message) {
+  if (auto* watcher = engine_watcher::current; watcher && watcher->present_cause != 0)
+    watcher->sends(message, split_call(message.body.view()).arguments);
+}
+
 bool post_queue::add(post&& p, compat::host_type* host) {
+  internal::note_sending(p.message);
   internal::mutex_lock guard{mutex_};
   if (closed_) return false;
   if (p.message.kind == message_kind::reply || p.message.kind == message_kind::fault)
@@ -37,6 +44,7 @@ bool post_queue::add(post&& p, compat::host_type* host) {
 
 bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments,
                      compat::host_type* host, internal::departures* counted_by) {
+  if (auto* watcher = internal::engine_watcher::current) watcher->sends(pattern.message, arguments);
   internal::mutex_lock guard{mutex_};
   if (closed_) return false;
   auto& burst = bursts_[pattern.message.destination];

@@ -3,6 +3,7 @@
 // CAF's messages have no place for a trace, and CAF does not tell where a handler begins. So a traced message gets a
 // number in its `enqueue_time`, and a send looks that number up for the actor's current message. The number is
 // negative, unlike any time. A response needs none, because it has the id of its request, even if it is CAF's timeout.
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 
@@ -68,6 +69,7 @@ trace_context actor_traces::current_context() const {
 }
 
 void actor_traces::note_arrival(caf::mailbox_element& message) {
+  if (auto* watcher = engine_watcher::current) watcher->arrives(message);
   const auto* scope = innermost_trace_scope;
   if (!scope || !scope->may_be_traced() || message.mid.is_response()) return;
   const auto context = scope->admit(message);

@@ -1,4 +1,5 @@
 // See ../durable.hpp.
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
@@ -116,6 +117,7 @@ bytes durable_context::own_body(const std::string& what, const caf::message& mes
 void durable_context::start_timer(std::string_view name, std::chrono::milliseconds delay,
                                   const caf::message& message) const {
   const auto body = own_body("the timer \"" + std::string{name} + '"', message);
+  if (auto* watcher = internal::engine_watcher::current) watcher->sets_timer(self(), body);
   value_or_throw(
       engine_->machine()->set_timer(name, delay.count() > 0 ? static_cast<time_ms>(delay.count()) : 0, body));
 }

@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/sinks.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/durable/internal/copies.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
@@ -198,6 +199,7 @@ void durable_engine::plan_tick() {
 void durable_engine::perform(std::vector<turn_effect> effects) {
   const auto core = core_.lock();
   const internal::trace_scope untraced{nullptr, nullptr}; // these may be the effects of other turns
+  const internal::cause_scope uncaused{0};
   held_host host{*sink_->home_system, nullptr};
   std::vector<handled> results;
   const overloaded perform_one{
@@ -343,7 +345,7 @@ durable_engine*& internal::current_turn() noexcept {
 }
 
 void internal::run_when_committed(std::function<void()> effect) {
-  if (auto* turn = current_turn()) return turn->machine()->defer(std::move(effect));
+  if (auto* turn = current_turn()) return turn->machine()->defer(with_present_cause(std::move(effect)));
   effect();
 }
 

@@ -1,6 +1,7 @@
 // See turn_actor.hpp.
 #include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
@@ -180,6 +181,8 @@ private:
       may_retry = true;
     }
     current() = outer;
+    if (auto* watcher = engine_watcher::current)
+      if (const auto rows = engine_->machine()->rows()) watcher->commits(**rows);
     if (failure.code == errc::none)
       if (const auto done = engine_->machine()->commit(); !done) failure = done.error();
     if (failure.code != errc::none) undo(failure, may_retry);
@@ -196,6 +199,7 @@ private:
   /// The actor's memory may be ahead of its store now, so the actor ends, and the node spawns another. That is not
   /// needed after the turn of an object, unless that has started a task.
   void undo(const error& why, bool may_retry) {
+    if (auto* watcher = engine_watcher::current) watcher->undoes(why);
     close_request(request_outcome::failed);
     const bool is_of_object = engine_->machine()->is_turn_of_object();
     engine_->machine()->abort(why, may_retry);
@@ -214,6 +218,7 @@ private:
 
   void take_from_object(const inbound& in) {
     set_no_sender();
+    if (auto* watcher = engine_watcher::current) watcher->gives(engine_->key.identity(), in.message);
     trace_context context;
     if (is_followed(in.message.trace)) context = engine_->machine()->trace_of_turn();
     const trace_scope continued{&traces_, context.place ? &context : nullptr};

@@ -1,6 +1,7 @@
 // See internal/turn_channel.hpp.
 #include "hanse/actors/durable/internal/turn_channel.hpp"
 
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/actors/engine/handles/message_scope.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
@@ -17,6 +18,7 @@ void add_to_commit(durable_engine& turn, remote_actor& to, outgoing message) {
   auto p = to.make_post(message, how, *arguments);
   remote_actor::recycle(std::move(*arguments));
   to.await_answer(p, std::move(message), how, nullptr); // cannot fail, because the outbox limits reliable calls
+  note_sending(p.message);
   turn.machine()->send(std::move(p));
 }
 
@@ -24,9 +26,10 @@ void send_after_commit(durable_engine& turn, remote_actor& to, outgoing message)
   // The outbox on disk frees the bodies of reliable calls early, so their departure says nothing. Only the receiver
   // can tell that they have left.
   if (to.options.reliable) message.awaits_departure = false;
-  turn.machine()->defer([&to, alive = to.handle(), held = std::make_shared<outgoing>(std::move(message))] {
-    to.send(std::move(*held), nullptr);
-  });
+  turn.machine()->defer(
+      with_present_cause([&to, alive = to.handle(), held = std::make_shared<outgoing>(std::move(message))] {
+        to.send(std::move(*held), nullptr);
+      }));
 }
 
 } // namespace

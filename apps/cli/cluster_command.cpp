@@ -11,7 +11,6 @@
 #include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
-#include "hanse/lab/record/trace_page.hpp"
 #include "hanse/lab/runner/cluster_run.hpp"
 #include "hanse/lab/runner/scenario_schema.hpp"
 #include "hanse/text/quoting.hpp"
@@ -187,14 +186,15 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
   if (!simulation) fs::remove(*directory, ec);
   if (!simulation) return fail("simulate the nodes", simulation.error());
   timeline shown{c.raw, style_of_stdout(), c.json || o.quiet || plan.is_plain};
-  const bool is_traced = !o.trace.empty() && !(o.keeps_log && plan.nodes.empty()); // a log has all of light nodes
+  const bool is_drawn = *simulation && o.trace.ends_with(".html");
+  const bool is_traced =
+      !o.trace.empty() && !is_drawn && !(o.keeps_log && plan.nodes.empty()); // a log has all of light nodes
   const host_options machines{*hosts, o.copies, std::chrono::seconds{o.host_timeout_s}, &abort};
   const cluster_options options{program,       *directory, o.keep,      machines,          simulation->get(),
                                 measure_every, is_traced,  o.keeps_log, !o.record.empty(), o.allows_incomplete};
-  const bool is_drawn = *simulation && o.trace.ends_with(".html");
   if (is_drawn) (*simulation)->prepare_picture();
   auto report = cluster_run{plan, options, shown, abort}.run();
-  if (is_drawn) (*simulation)->complete_picture(report.history);
+  if (is_drawn) report.history.picture = (*simulation)->complete_picture();
   simulation->reset();
   if (!o.logs.empty()) collect_logs(c, o.logs, report);
   if (!report.kept && (report.ok || report.interrupted || plan.is_plain)) fs::remove_all(*directory, ec);
@@ -203,7 +203,7 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
 
 bool write_picture(command_context& c, const std::string& file, const scenario_file& plan, const run_report& report) {
   const auto title = report.scenario + ", seed " + std::to_string(plan.seed.value_or(1));
-  const auto written = replace_file(file, trace_page(title, sim::node_names(plan.scenario), report.history));
+  const auto written = replace_file(file, report.history.picture->page(title));
   if (!written) c.fail("write the trace", written.error());
   return written.has_value();
 }

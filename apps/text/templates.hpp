@@ -23,9 +23,6 @@ std::vector<template_file> completion_scripts();
 /// The files of watch/dashboard: the page of `hanse dashboard` in parts. They have no placeholders.
 std::vector<template_file> dashboard_files();
 
-/// The page that shows a simulated run, with the placeholder @TRACE@.
-std::vector<template_file> trace_page_files();
-
 /// The script that draws the plots of an experiment. It has no placeholders.
 std::vector<template_file> plot_script();
 

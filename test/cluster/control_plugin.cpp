@@ -70,7 +70,39 @@ struct witnessed_engine {
   static std::string get() { return {}; }
 };
 
+// [check]
+struct distinct_contacts : hanse::run_control {
+  explicit distinct_contacts(hanse::run_view& run) : run(run) {}
+
+  void reported(const hanse::engine_event& event) override {
+    if (event.name != "joined") return;
+    const auto first = firsts.try_emplace(event.fields.at("contact"), event).first->second;
+    run.expect(first.node == event.node, "no two nodes have the same contact", {first.number, event.number});
+  }
+
+  hanse::run_view& run;
+  std::map<std::string, hanse::engine_event> firsts;
+};
+// [check]
+
+struct address {
+  std::string host;
+  std::vector<int> ports;
+  bool is_up = true;
+  HANSE_FIELDS(host, ports, is_up)
+};
+
+struct checked_engine {
+  explicit checked_engine(const hanse::engine_context& context) {
+    (void)hanse::control_of<distinct_contacts>();
+    context.event("joined", {{"contact", "always the same"}});
+    context.event("listens", {{"at", address{"it's", {80, 443}}}, {"loads", std::map<std::string, double>{{"a", 1}}}});
+  }
+  static std::string get() { return {}; }
+};
+
 HANSE_PLUGIN(hanse::no_type_ids, [](hanse::engine_registry& registry) -> hanse::expected<hanse::unit> {
   HANSE_CHECK(registry.add<peer>("peer"));
+  HANSE_CHECK((registry.add<peer, checked_engine>("checked")));
   return registry.add<peer, witnessed_engine>("witnessed");
 })

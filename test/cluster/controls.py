@@ -66,6 +66,16 @@ class Controls(Case):
         self.assertEqual(json.loads(Path("compare-record.json").read_text())["build"]["plugins"],
                          {Path(PLUGIN).name: hashlib.blake2b(Path(PLUGIN).read_bytes(), digest_size=32).hexdigest()})
 
+    def test_a_check_in_a_plugin_fails_the_run_and_blames_its_events(self):
+        self.assertEqual(self.run_scenario("sim", peers("checked", wait(1), count=1))["checked"], {"expectations": 1})
+        said = self.run_scenario("sim", peers("checked", wait(1), count=2), "--trace", "run.html", status=1)["said"]
+        self.assertIn("does not hold: no two nodes have the same contact", said)
+        self.assertRegex(said, r"(?s)! node\d reports joined.*! node\d reports joined")
+
+    def test_the_fields_of_an_event_can_be_structs_lists_and_maps(self):
+        fields = self.events(peers("checked", wait(1), count=1), "engines")[-1]["fields"]
+        self.assertEqual((fields["at"], fields["loads"]), (str({"host": "it's", "ports": [80, 443], "is_up": True}), str({"a": 1.0})))
+
     def test_a_control_that_throws_fails_the_run(self):
         scenario = peers("witnessed", {"do": "kill", "node": "fragile"}, wait(1), name="fragile")
         del scenario["nodes"][0]["count"]

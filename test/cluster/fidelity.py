@@ -293,11 +293,9 @@ class WithoutNodes(Simulation):
             self.refused(f"{name} needs whole nodes", {**chatters(2, wait(1), fidelity="engines"), **keys})
 
     def test_an_engine_that_needs_its_node_keeps_the_run_from_passing(self):
-        durable = chatters(2, wait(1), defaults={"engines": [{"name": "k", "type": "keeper"}]})
-        for name, scenario in ("a durable engine", durable), ("discovering engines", chatters(2, order("node2", "discover"))):
-            report = self.run_scenario("sim", scenario, "--fidelity", "engines", status=None)
-            self.assertFalse(report["ok"])
-            self.assertIn(f"{name} needs a whole node", report["said"])
+        report = self.run_scenario("sim", chatters(2, order("node2", "discover")), "--fidelity", "engines", status=None)
+        self.assertFalse(report["ok"])
+        self.assertIn("discovering engines needs a whole node", report["said"])
 
     def test_more_than_ten_thousand_nodes_need_this_fidelity(self):
         self.refused('need "fidelity": "engines"', chatters(10_001, wait(1)))

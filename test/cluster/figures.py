@@ -217,4 +217,25 @@ class Figures(Case):
         self.assertIn("--vary takes", self.call(HANSE, "sim", "compare", "s.json", "--vary", "rate", status=2))
 
 
+class Throughput(Case):
+    def test_latency_is_plotted_against_throughput_with_a_curve_for_each_size(self):
+        Path("s.json").write_text(next(text for text in snippets("experiments", "json") if "3*f+1" in text))
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "f=1,2", "--vary", "rate=30,10", "--repeat", "1")
+        plot = plots()["p50_ms-by-throughput"]
+        self.assertEqual([[round(x) for x in line["x"]] for line in plot["lines"]], [[40, 120], [70, 210]])
+        self.assertEqual({half for line in plot["lines"] for half in line["half_width"]}, {None})
+        self.assertIn("no confidence interval", plot["caption"])
+
+    def test_a_formula_that_is_wrong_is_refused(self):
+        for formula, why in ("3*g", 'no variable "g"'), ("1/(f-1)", "undefined"), ("f+", "expected a number or a name"):
+            self.refused(why, {"set": {"f": 1}, "nodes": [{"name": "n", "count": "${" + formula + "}"}], "steps": [{"do": "add"}]})
+
+    def test_a_load_waits_as_long_as_its_calls_may_take(self):
+        load = {"do": "load", "from": ["a"], "to": "b/e", "protocol": "echo/1.0", "body": ["hello"], "per_second": 1, "seconds": 1,
+                "call_timeout_ms": 60000, "reliable": True}
+        pause = {"do": "background", "name": "away", "steps": [{"do": "pause", "node": "b", "length_ms": 40000}]}
+        report = self.run_scenario("sim", {"nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}], "steps": [{"do": "add"}, pause, load]})
+        self.assertRegex(report["said"], r"1 calls, .* max 4\d\.?\d* s")
+
+
 main()

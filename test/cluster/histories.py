@@ -164,9 +164,9 @@ class Pictures(Case):
         self.assertEqual((moments[-1]["what"], moments[-1]["text"]), ("violation", trace["problem"]))
         self.assertRegex(trace["explanation"], r"contradict each other:\n(  client.*\n){2,4}$")
         self.assertIn(f"answered at {moments[-1]['at_us'] / 1000:.3f} ms)", trace["problem"])
-        self.assertLessEqual({"sent", "received", "commit", "call", "answer", "fault", "recovery"}, {m["what"] for m in moments})
+        self.assertLessEqual({"sent", "received", "call", "answer", "fault", "recovery"}, {m["what"] for m in moments})
         (sent, _) = [m for m in moments if m["what"] == "sent" and "</script><b>" in m["text"]]
-        self.assertEqual([m["node"] for m in moments if m["what"] == "received" and m["key"] == sent["key"]], ["server"])
+        self.assertEqual(moments[sent["arrival"]]["node"], "server")
 
     def test_a_browser_draws_it(self):
         if not shutil.which("chromium"):

@@ -12,7 +12,7 @@ awk 'BEGIN { file["json"] = "desk.json"; file["cpp"] = "desk_engine.hpp" }
 bash -euxo pipefail ../steps 2>&1 | tee ../said
 cd desk
 grep -q 'it has found something' ../../said
-grep -A2 '^It needs' ../../said | tr '\n' ' ' | grep -Eq ': +[0-9]+ crash office[^:]*See it' # and no other fault
+grep -A2 '^It needs' ../../said | tr '\n' ' ' | grep -Eq ': +[0-9]+ crash office[^:]*These are its nearest causes' # and no other fault
 grep -q '30 seeds in .* no failure' ../../said
 if grep -E '^(Note:|Handlers that no run)' ../../said; then exit 1; fi
 grep -q '"what":"violation"' sim-failure-*.html

@@ -16,7 +16,7 @@ SNIPPET = re.compile(r"<!-- from: (\S+) (\S+) -->\n```cpp\n(.*?)```", re.S)
 ONLY_CAF_1 = re.compile(r"^#if (?:__has_include\(<caf/anon_mail.hpp>\)|CAF_VERSION\w* >).*?^#(?:else|endif)", re.S | re.M)
 NAMES_OF_CAF_1 = re.compile(r"\b(?:mail|anon_mail|actor_from_state|println)\b")
 # Methods of CAF and of the standard library, whose names Hanse uses too.
-FOREIGN_METHODS = {"begin", "count", "end", "find", "object", "receive", "spawn", "then"}
+FOREIGN_METHODS = {"at", "begin", "count", "end", "find", "object", "receive", "spawn", "then"}
 INTERFACE = [line.split() for line in (ROOT / "cmake/interface.txt").read_text().splitlines() if line and line[0] != "#"]
 PUBLIC = {name: names[0] for names in INTERFACE for name in names}  # by full name and by short name
 

@@ -43,6 +43,14 @@ inline bool is_lingering([[maybe_unused]] const caf::scheduled_actor& actor) {
 #endif
 }
 
+/// Returns the action in an entry of `timers`.
+caf::action& action_of(auto& timer) {
+  if constexpr (requires { timer.f; }) // CAF 0.18
+    return timer.f;
+  else
+    return timer;
+}
+
 /// Returns the message that the actor of a job handles next, or null.
 inline const caf::mailbox_element* next_message_of(caf::resumable* job) {
   auto* actor = actor_in(job);

@@ -1,6 +1,7 @@
 // The reply channel of a durable engine, which lets answers and results wait for the commit.
 #pragma once
 
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/actors/port/reply_channel.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -12,6 +13,7 @@ public:
   explicit turn_replies(std::shared_ptr<durable_engine> durable) : durable_(std::move(durable)) {}
 
   void answer(post&& p, byte_view, compat::host_type*) override {
+    note_sending(p.message);
     if (!is_in_turn()) return durable_->machine()->send_between_turns(std::move(p));
     if (is_lost_with_turn(p)) send_doubt_if_undone(p);
     durable_->machine()->send(std::move(p));

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/caf_private/internal/awaited_responses.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
@@ -224,6 +225,8 @@ expected<unit> engine_gateway::deliver(const arrival& a, compat::host_type* host
   static_cast<remote_actor*>(to.sender->get())->note_arrival();
   context_->streams.received(call->content, to.header->position.number, to.receiver->id());
   auto element = element_for(a, std::move(*call), question, host);
+  if (auto* watcher = engine_watcher::current)
+    watcher->delivers(*to.receiver->get(), *element, a.in.message, a.id, to.handler, a.payload);
   if (const auto& m = a.in.message; is_followed(m.trace)) {
     const auto context = context_->services->follow({m.trace, receiver_span(m)});
     const trace_scope traced{nullptr, &context};

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/caf_private/internal/awaited_responses.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 
@@ -32,7 +33,7 @@ struct {
 } // namespace
 
 void list_engine(const caf::strong_actor_ptr& actor, const local_engine_info& info) {
-  if (engine_watcher::current) engine_watcher::current->is_listed(info);
+  if (engine_watcher::current) engine_watcher::current->is_listed(*actor->get(), info);
   const mutex_lock guard{engines_here.mutex};
   engines_here.all[actor.get()] = {caf::weak_actor_ptr{actor.get()}, info};
 }

@@ -15,18 +15,6 @@ struct local_engine_info {
   bool is_engine() const noexcept { return who.id && !is_leased; }
 };
 
-/// Sees the engines of a simulation, in which only one actor runs at a time.
-class engine_watcher {
-public:
-  static inline engine_watcher* current = nullptr; ///< null outside of a traced simulation
-
-  virtual ~engine_watcher() = default;
-  virtual void is_listed(const local_engine_info& engine) = 0;
-
-  /// Is called before an actor handles a message. The actor need not be an engine.
-  virtual void handles(caf::scheduled_actor& actor, const caf::mailbox_element& message) = 0;
-};
-
 void list_engine(const caf::strong_actor_ptr& actor, const local_engine_info& info);
 void unlist_engine(const caf::strong_actor_ptr& actor, const identity& id);
 local_engine_info engine_info_of(const caf::strong_actor_ptr& actor);

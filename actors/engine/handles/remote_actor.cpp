@@ -1,6 +1,7 @@
 // See remote_actor.hpp.
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/bodies/handler_lookup.hpp"
@@ -426,7 +427,10 @@ void remote_actor::take_answer(const answer& a, compat::host_type* host) {
   mutex_lock guard{mutex_};
   auto found = pending_.extract(a.token);
   guard.unlock();
-  if (!found.empty()) finish(std::move(found.mapped()), a, host);
+  if (found.empty()) return;
+  const auto* watcher = engine_watcher::current;
+  const cause_scope answered{watcher ? watcher->outcome_of(source, a.id) : 0};
+  finish(std::move(found.mapped()), a, host);
 }
 
 void remote_actor::finish(pending&& entry, const answer& a, compat::host_type* host) {

@@ -6,6 +6,7 @@
 #include "hanse/text/text_file.hpp"
 
 #include <cmath>
+#include <ranges>
 #include <set>
 
 namespace hanse::app {
@@ -29,6 +30,20 @@ std::string title_of(const std::string& file, const json& record) {
   const auto name = names.size() == 1 && names.begin()->is_string() ? names.begin()->get<std::string>() : "";
   const bool differs_by_variable = name.find("${") != name.npos;
   return name.empty() || differs_by_variable ? std::filesystem::path{file}.stem().string() : name;
+}
+
+/// Returns whether a parameter is the key "per_second" of a step in `parent`, or a variable in its value.
+bool sets_load(const std::string& parameter, const json& parent) {
+  const auto name = parameter.substr(parameter.starts_with("set.") ? 4 : 0);
+  return name.ends_with(".per_second") ||
+         std::ranges::any_of(parent.value("steps", json::array()), [&](const json& step) {
+           const auto rate = step.value("per_second", json{});
+           const auto words = rate.is_string() ? rate.get<std::string>() : "";
+           const auto is_part = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; };
+           const auto is_name = [&](const auto& word) { return std::ranges::equal(word, name); };
+           auto parts = words | std::views::chunk_by([&](char a, char b) { return is_part(a) == is_part(b); });
+           return std::ranges::any_of(parts, is_name) || sets_load(parameter, step);
+         });
 }
 
 /// Returns each note of each variant once, with the first seed that has it.
@@ -202,6 +217,7 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   for (const auto& p : record.value("parameters", json::array())) {
     all.parameters.push_back({p.at("name").get<std::string>(), p.at("values").get<std::vector<std::string>>()});
     all.parameters.back().values.resize(all.variants.size());
+    all.parameters.back().sets_load = sets_load(all.parameters.back().name, record.at("variants").at(0).at("scenario"));
   }
   // Only runs without whole nodes need this column. Elsewhere it would shift columns whose places the manual promises.
   if (levels.contains("engines") && std::ranges::count(all.parameters, fidelity.name, &compared_parameter::name) == 0)

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <ranges>
 #include <span>
 
 // A candidate replaces the failure if it fails in the same *place*. A place is an invariant, one limit or error of one
@@ -39,9 +40,11 @@ public:
       begin_earlier();
       shorten_faults();
       shorten_steps();
+      if (replace_adversary()) leave_out_actions(sim::shrink_passes::all); // it may have failed in the longer run
       name_positions();
       const auto first = first_action_time();
       leave_out_actions(sim::shrink_passes::fine);
+      if (name_positions()) leave_out_actions(sim::shrink_passes::fine); // fewer actions may have hit fewer messages
       if (first_action_time() != first) begin_earlier();
       shorten_steps();
     }
@@ -159,23 +162,29 @@ private:
   }
 
   /// The same for an adversary. It stays if the process has died, because nobody knows what it has done then.
-  void replace_adversary() {
+  bool replace_adversary() {
     auto all = schedule();
-    if (std::erase_if(all, [](const sim::action& a) { return a.is<sim::adversary_fault>(); }) == 0) return;
+    if (std::erase_if(all, [](const sim::action& a) { return a.is<sim::adversary_fault>(); }) == 0) return false;
     all.insert(all.end(), best_.outcome.adversary_deeds.begin(), best_.outcome.adversary_deeds.end());
-    take_first_failing({with_schedule(std::move(all))});
+    // The faults heal and the checks begin when the last action ends, so one may have to end when the adversary did.
+    auto as_long = all;
+    const auto last = std::max<time_ms>(2, std::ranges::max(schedule() | std::views::transform(&sim::action::end))) - 1;
+    as_long.emplace_back(last - 1,
+                         sim::interception{.kind = sim::interception_kind::delay, .until_ms = last, .late_ms = 1});
+    return take_first_failing({with_schedule(std::move(all)), with_schedule(std::move(as_long))}).has_value();
   }
 
   /// Lets each attack and Byzantine action name the handler, the position and the value of what it has hit.
-  void name_positions() {
-    if (best_.outcome.restated.empty()) return;
+  /// Returns whether that has changed the schedule.
+  bool name_positions() {
+    if (best_.outcome.restated.empty()) return false;
     auto all = schedule();
     std::erase_if(all, [](const sim::action& a) { return a.is<sim::interception>(); });
     all.insert(all.end(), best_.outcome.restated.begin(), best_.outcome.restated.end());
     auto candidate = with_schedule(std::move(all));
-    if (candidate.attempt.faults.schedule != schedule() &&
-        runs_.parse(with_attempt(candidate.document, scenario_, candidate.attempt)))
-      take_first_failing({std::move(candidate)});
+    return candidate.attempt.faults.schedule != schedule() &&
+           runs_.parse(with_attempt(candidate.document, scenario_, candidate.attempt)) &&
+           take_first_failing({std::move(candidate)});
   }
 
   /// Lets the attacks that name a position last for the whole run, if they need no times. They then survive changes of
@@ -290,7 +299,8 @@ private:
     if (!best_.document.contains(place)) return;
     auto value = best_.document[place];
     fill_variables(value, [this](const std::string& name, const std::string&) {
-      return std::make_optional(best_.document["set"].value(name, json{}));
+      const auto computed = computed_variable(name, best_.document["set"]);
+      return std::make_optional(computed ? *computed : best_.document["set"].value(name, json{}));
     });
     for (auto most = whole_number_of(value).value_or(0); least < most;) {
       std::vector<failing_run> candidates;

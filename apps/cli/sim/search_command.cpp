@@ -242,10 +242,9 @@ private:
       document_.emplace("undone_turns", "fail");
     if (!t->has_hung) runs_.expect_time(own_seconds());
     const bool judges_progress = has_step(plan_.steps, "check_progress") || has_step(plan_.steps, "check_followed");
-    const bool allows_adversary = t->has_engine_messages && !plan_.has_bare_nodes; // it sits at the routers
     explorer_.emplace(plan_.scenario, a_.from_seed,
-                      sim::search_setup{events_, t->coverage, t->usual_handlers, allows_adversary, judges_progress,
-                                        script(), runs_programs(plan_)});
+                      sim::search_setup{events_, t->coverage, t->usual_handlers, t->has_engine_messages,
+                                        judges_progress, script(), runs_programs(plan_)});
     return true;
   }
 
@@ -450,6 +449,7 @@ private:
     const auto drawn = outcome.has_died ? std::nullopt : runs_.run_one(document, stem + ".html");
     if (drawn && !drawn->fails_like(outcome)) written.emplace("difference", difference_between(outcome, *drawn));
     if (drawn && !drawn->is_broken) note_repetition(*drawn);
+    if (drawn && drawn->fails_like(outcome)) written["story"] = drawn->causes;
     if (!failure_repeats_) written["repeats"] = false;
     if (drawn && !drawn->is_broken && !is_stale && std::filesystem::exists(stem + ".html"))
       written["picture"] = stem + ".html";

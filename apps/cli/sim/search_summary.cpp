@@ -31,6 +31,7 @@ void print_found_failure(std::ostream& out, const json& failure) {
       << (schedule.empty() ? ".\n" : ":\n");
   for (std::size_t i = 0; i < schedule.size() && i < faults_shown_max; ++i) out << "  " << schedule[i] << '\n';
   if (schedule.size() > faults_shown_max) out << "  … and " << schedule.size() - faults_shown_max << " more\n";
+  out << story_text(failure.value("story", std::vector<std::string>{}));
   if (!failure.value("repeats", true))
     out << "This failure does not repeat: the same seed and faults have also ended in another way.\n";
   if (failure.contains("difference")) out << "This run " << difference_in_words(failure["difference"]) << '\n';
@@ -74,6 +75,12 @@ void add_search(json& sum, const json& more) {
 }
 
 } // namespace
+
+std::string story_text(const std::vector<std::string>& story) {
+  std::string text = story.empty() ? "" : "These are its nearest causes, and ! marks what the check blames:\n";
+  for (const auto& line : story) text += printable(line) + '\n';
+  return text;
+}
 
 std::string difference_in_words(const json& difference) {
   return "differed when it was repeated, so an engine or a judge is not deterministic, and a failure's file may pass.\n"

@@ -6,6 +6,9 @@
 
 namespace hanse::app {
 
+/// Returns the lines of run_picture::story under a heading, or an empty text if there are none.
+std::string story_text(const std::vector<std::string>& story);
+
 /// Describes how two runs of one seed differ. The caller puts the subject, such as "This run", before the text.
 std::string difference_in_words(const nlohmann::json& difference);
 

@@ -4,6 +4,7 @@
 #include "hanse/cli/sim/failing_run.hpp"
 #include "hanse/cli/sim/measure_command.hpp"
 #include "hanse/cli/sim/merge_command.hpp"
+#include "hanse/cli/sim/search_summary.hpp"
 #include "hanse/control/stop_signals.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/lab/platforms/standard_machine.hpp"
@@ -131,7 +132,7 @@ std::string run_here(command_context& c, const run_arguments& a, const scenario_
   if (!report) return {};
   if (a.keeps_log)
     write_trace(c, a.trace, report->history.log, file.scenario);
-  else if (!a.trace.empty())
+  else if (report->history.picture)
     write_picture(c, a.trace, file, *report);
   if (!a.record.empty()) {
     const auto record = record_of(report->history, file.scenario, file.actions, *file.seed);
@@ -141,6 +142,8 @@ std::string run_here(command_context& c, const run_arguments& a, const scenario_
   if (const auto& violation = report->simulated->violation) return std::string{to_string(violation->what)};
   const auto kind = verdict_of(*report).kind;
   const bool is_worth_seeing = kind == verdict_kind::failed || kind == verdict_kind::no_evidence;
+  if (report->history.picture && kind == verdict_kind::failed && !c.json)
+    c.out << story_text(report->history.picture->story());
   if (!a.trace.ends_with(".html") && is_worth_seeing && !c.json)
     c.out << "To see what led to it, repeat the command with --trace trace.html\n";
   return {};

@@ -23,10 +23,11 @@ void from_json(const nlohmann::json& in, coverage_point& l) {
 
 namespace hanse::app {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, place, problem, actions, is_broken, faults, checked, events, handlers,
-                                   round_fields, work_ms, event_faults, coverage, has_hung, undone_turns, message_names,
-                                   usual_handlers, has_engine_messages, adversary_deeds, restated, story, idle_attacks,
-                                   hit_aims, unjudged, early_checks, notes, failed_steps)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(trial, kind, place, problem, actions, is_broken, faults, checked,
+                                                events, handlers, round_fields, work_ms, event_faults, coverage,
+                                                has_hung, undone_turns, message_names, usual_handlers,
+                                                has_engine_messages, adversary_deeds, restated, story, idle_attacks,
+                                                hit_aims, unjudged, early_checks, notes, failed_steps, causes)
 
 namespace {
 
@@ -58,7 +59,7 @@ std::vector<std::string> story_of(const run_report& report) {
   const auto directory = report.directory.string();
   std::vector<std::string> lines;
   for (const auto& m : report.history.moments) {
-    if (m.what == "violation" || m.what == "evidence" || lines.size() == story_lines_max) continue;
+    if (m.what == "violation" || lines.size() == story_lines_max) continue;
     auto line =
         std::to_string(m.at_us / 1000) + " ms, " + m.node + ": " + m.what + ' ' + (m.text.empty() ? m.label : m.text);
     if (!m.peer.empty()) line += (m.what == "received" ? " from " : " to ") + m.peer;
@@ -115,6 +116,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   if (report.simulated) t.adversary_deeds = report.simulated->adversary_deeds;
   if (report.simulated) t.restated = report.simulated->restated;
   t.notes = report.notes;
+  if (report.history.picture) t.causes = report.history.picture->story();
   if (plan.schedule) t.actions = actions_in_words(*plan.schedule, plan.scenario, report.history);
   t.failed_steps =
       static_cast<std::size_t>(std::ranges::count(report.steps, step_record::state::failed, &step_record::status));

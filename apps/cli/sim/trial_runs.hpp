@@ -20,6 +20,7 @@ struct trial {
   std::set<std::string> idle_attacks, hit_aims, unjudged; ///< see run_report and run_history
   std::set<std::string> early_checks;                     ///< see run_report
   std::vector<std::string> notes, actions;                ///< only after a failure; see actions_in_words
+  std::vector<std::string> causes;                        ///< only of a run that is drawn; see run_picture::story
   std::vector<std::string> usual_handlers;                ///< see sim::search_setup
   bool has_engine_messages = false;
   std::size_t failed_steps = 0;          ///< all but the last are checks without evidence

@@ -71,18 +71,20 @@ public:
 private:
   struct tap final : node_observer {
     tap(process_replica& r, std::string copy) : replica(r), name(std::move(copy)) {}
-    void intercept(const router& at, std::vector<post>& posts) override { replica.pass(at, name, at, posts); }
+    void intercept(const router& at, std::vector<post>& posts) override {
+      replica.pass(at, name, test::engines_at(at), posts);
+    }
     void intercept(const router& at, std::vector<inbound>& messages) override { replica.pass(at, name, messages); }
 
     process_replica& replica;
     const std::string name;
   };
 
-  void intercept(const router& at, std::vector<post>& posts) override { pass(at, name_, at, posts); }
+  void intercept(const router& at, std::vector<post>& posts) override { pass(at, name_, test::engines_at(at), posts); }
   void intercept(const router& at, std::vector<inbound>& messages) override { pass(at, name_, messages); }
 
   template <class... Arguments>
-  void pass(const router& at, Arguments&... arguments) {
+  void pass(const router& at, Arguments&&... arguments) {
     const std::lock_guard lock{agent_.mutex};
     if (!faulty_) return;
     router_ = &at;

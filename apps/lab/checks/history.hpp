@@ -25,6 +25,8 @@ struct recorded_call {
   std::int64_t answered_us = 0; ///< or when the client gave up
   bool is_wrong = false;        ///< the client expected another answer, so this one is no progress
   bool is_at_faulty = false;    ///< the client or the receiver may lie, so the outcome stays unknown
+  std::uint32_t moment = 0;     ///< names it in the picture of its run
+
   friend bool operator==(const recorded_call&, const recorded_call&) = default;
 };
 

@@ -15,7 +15,7 @@ struct adversary_fault {
   std::vector<std::string> usual = {}; ///< the handlers that a run without faults keeps using
 
   static std::string_view name() { return "adversary"; }
-  static fault_needs needs() { return {.simulator = true}; }
+  static fault_needs needs() { return {.whole_nodes = false, .simulator = true}; }
   action_keys keys() {
     return {{"node", &node, key_use::optional},
             {"until_ms", &until_ms},

@@ -50,6 +50,7 @@ struct interception {
   time_ms aftermath_ms() const { return kind == interception_kind::delay && !stays ? late_ms : 0; }
 
   std::string_view name() const { return to_string(kind); }
+  static fault_needs needs() { return {.whole_nodes = false}; }
   time_ms lingers_ms(const scenario&) const { return aftermath_ms(); }
   fault_label label(const scenario&) const { return {.kind = is_by_replica() ? "faulty" : ""}; }
   std::string in_words(const scenario& s, time_ms at) const; // misdeed_words.cpp
@@ -110,7 +111,8 @@ inline fault_file replica_faults() {
                          "The engines of `count` nodes are Byzantine: they have twins, change messages, or forget.",
                      .draw = draw_misdeeds,
                      .timing = fault_timing::period,
-                     .has_receivers = true}},
+                     .has_receivers = true,
+                     .needs = interception::needs()}},
           .actions = {
               {0, interception{faulty}}, {0, interception{set}}, {0, interception{drop}}, {0, interception{delay}}}};
 }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <format>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -147,9 +148,11 @@ std::string comparison::caption() const {
   std::ptrdiff_t failed = 0;
   for (const auto& v : variants)
     failed += std::ranges::count_if(v.runs, [](const measured_run& run) { return !run.problem.empty(); });
-  return "Means of " + counted_runs(*this) + " runs with 95 % confidence intervals; seeds " +
-         std::to_string(runs.front().seed) + " to " + std::to_string(runs.back().seed) + '\n' + plot_text(origin) +
-         (has_figure(left_out_figure) ? "; INCOMPLETE" : "") +
+  const auto basis = runs.size() == 1
+                         ? std::format("One run for each point, so no confidence intervals; seed {}", runs.front().seed)
+                         : std::format("Means of {} runs with 95 % confidence intervals; seeds {} to {}",
+                                       counted_runs(*this), runs.front().seed, runs.back().seed);
+  return basis + '\n' + plot_text(origin) + (has_figure(left_out_figure) ? "; INCOMPLETE" : "") +
          (failed > 0 ? "\nRuns that have not passed: " + std::to_string(failed) : "");
 }
 

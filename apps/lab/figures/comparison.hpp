@@ -70,6 +70,7 @@ struct compared_variant {
 struct compared_parameter {
   std::string name;
   std::vector<std::string> values; ///< one for each variant; empty for a variant that does not set it
+  bool sets_load = false;          ///< the rate of a step `load` follows it
 };
 
 struct comparison {

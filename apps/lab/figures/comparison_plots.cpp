@@ -15,6 +15,7 @@ namespace {
 constexpr double logarithmic_from = 100;   // the ratio of a parameter's values from which its axis is logarithmic
 constexpr double tick_distance_min = 0.08; // of an axis; the numbers of closer ticks may overlap
 constexpr std::size_t plot_file_name_max = 100;
+constexpr const char* throughput = "calls_per_second";
 
 /// Returns the first parameter that has a number from 0 in each variant, and not the same one in all. Null: none has.
 /// A number with a label, such as 0 for "no churn", is no place on an axis.
@@ -101,6 +102,20 @@ public:
     set_range(p.x, parameter->name, x_unit);
   }
 
+  /// Plots a latency against the throughput. Each line follows the parameter that sets the load.
+  void add_latency(const std::string& latency, const compared_parameter& load) {
+    std::vector<std::size_t> order(c_.variants.size());
+    std::iota(order.begin(), order.end(), 0);
+    std::ranges::stable_sort(order, {}, [&](std::size_t i) { return number_in(load.values[i]); });
+    plotted_values measured;
+    for (const auto i : order)
+      measured.add(labels_.of_variant(i, &load), estimate_mean(c_.variants[i].figures(throughput)).mean,
+                   c_.variants[i].figures(latency));
+    auto& p = add(latency + "-by-throughput", {latency}, false, measured, {});
+    p.x = {labels_.of_figure(throughput, ""), false, 0};
+    set_range(p.x, throughput);
+  }
+
   void add_curve(const measured_curve& example) {
     plotted_values measured, theory;
     for (std::size_t i = 0; i < c_.variants.size(); ++i) {
@@ -147,7 +162,7 @@ private:
       for (const auto& [x, values] : points) {
         const auto e = estimate_mean(values);
         line.points.emplace_back(x, e.mean);
-        line.margins.push_back(e.half);
+        line.margins.push_back(e.has_interval ? e.half : NAN);
         is_positive &= std::ranges::none_of(values, [](double value) { return value < 0; });
         is_share &= std::ranges::none_of(values, [](double value) { return value < 0 || value > 1; });
       }
@@ -158,7 +173,7 @@ private:
       for (std::size_t i = 0; i < line.points.size(); ++i) {
         least = std::fmin(least, line.points[i].second);
         largest = std::fmax(largest, line.points[i].second);
-        reach = std::fmax(reach, line.points[i].second + (line.theory_of ? 0 : line.margins[i]));
+        reach = std::fmax(reach, line.points[i].second + (line.theory_of ? 0 : std::fmax(0, line.margins[i])));
       }
     // With few seeds, an interval reaches to values that the figure cannot have. The margin keeps markers whole.
     const bool ends_at_one = is_share && largest <= 1 && reach > 0.9;
@@ -231,6 +246,9 @@ std::vector<plot> comparison::plots() const {
   for (const auto& style : own) maker.add_figure(style, true);
   for (const auto* example : distinct_curves(*this)) maker.add_curve(*example);
   for (const auto& name : own.empty() ? shown_figures() : std::vector<std::string>{}) maker.add_figure({name}, false);
+  for (const auto& p : parameters)
+    if (p.sets_load && has_figure(throughput) && std::set(p.values.begin(), p.values.end()).size() > 1)
+      for (const auto* latency : {"p50_ms", "p99_ms"}) maker.add_latency(latency, p);
   for (const auto& name : shown_series()) maker.add_series(name);
   return std::move(maker.plots);
 }

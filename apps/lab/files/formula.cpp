@@ -20,7 +20,7 @@ constexpr std::pair<std::string_view, double (*)(double)> formula_functions[] = 
 
 class formula_reader {
 public:
-  formula_reader(std::string_view text, double nodes, const formula_names& others)
+  formula_reader(std::string_view text, std::optional<double> nodes, const formula_names& others)
       : rest_(text), nodes_(nodes), others_(others) {}
 
   expected<double> whole() {
@@ -92,7 +92,7 @@ private:
   }
 
   expected<double> value_of(const std::string& name) {
-    if (name == "nodes") return nodes_;
+    if (name == "nodes" && nodes_) return *nodes_;
     std::optional<double> argument;
     if (take("(")) {
       HANSE_TRY(argument, rest_of_parentheses());
@@ -112,13 +112,13 @@ private:
   }
 
   std::string_view rest_;
-  const double nodes_;
+  const std::optional<double> nodes_;
   const formula_names& others_;
 };
 
 } // namespace
 
-expected<double> value_of_formula(std::string_view formula, double nodes, const formula_names& others) {
+expected<double> value_of_formula(std::string_view formula, std::optional<double> nodes, const formula_names& others) {
   if (formula.size() > formula_size_max)
     return error{errc::bad_value, "expected at most " + std::to_string(formula_size_max) + " characters"};
   HANSE_TRY(const auto value, formula_reader(formula, nodes, others).whole());

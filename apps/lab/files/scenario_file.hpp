@@ -182,4 +182,7 @@ using variable_lookup = std::function<std::optional<nlohmann::json>(const std::s
 /// Replaces the variables in all texts of `value`. A text that is only "${name}" becomes the variable's value itself.
 void fill_variables(nlohmann::json& value, const variable_lookup& look_up, const std::string& path = "");
 
+/// Returns the value of a formula of `variables`, such as "3*f+1". Error: `bad_value`.
+expected<nlohmann::json> computed_variable(const std::string& formula, const nlohmann::json& variables);
+
 } // namespace hanse::app

@@ -9,10 +9,9 @@ namespace hanse::app {
 /// While this object exists, its thread has a `virtual_time`.
 class simulated_nodes : public platform, public scenario_work {
 public:
-  /// For a picture, call the first before `record_to`, and the second after the run. They add the names of fields and
-  /// the stores of durable engines to the record. The run stays the same.
+  /// For a picture, call the first before `record_to`, and the second after the run. The run stays the same.
   virtual void prepare_picture() = 0;
-  virtual void complete_picture(run_history& history) = 0;
+  virtual std::shared_ptr<const sim::run_picture> complete_picture() = 0;
 };
 
 /// Registers Hanse's message types. Call it before forking, so that no run repeats this work. Each run loads its own

@@ -1,5 +1,6 @@
 #include "hanse/lab/record/body_summary.hpp"
 
+#include "hanse/lab/picture/value_words.hpp"
 #include "hanse/protocols/signed/evidence.hpp"
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/json/json_document.hpp"
@@ -28,8 +29,8 @@ void append_in_words(std::string& out, byte_view value) {
     out += std::to_string(in.unsigned_integer());
     return;
   }
-  const auto inside = in.peek() == token_kind::blob ? look_into_signed(in.blob(value.size())) : std::nullopt;
-  if (inside && out.size() <= body_words_max) {
+  const auto inside = in.peek() == token_kind::blob ? sim::look_into_signed(in.blob(value.size())) : std::nullopt;
+  if (inside && check_values(inside->content) && out.size() <= body_words_max) {
     out += std::string{inside->type} + ' ';
     return append_in_words(out, inside->content);
   }
@@ -37,20 +38,6 @@ void append_in_words(std::string& out, byte_view value) {
 }
 
 } // namespace
-
-std::optional<signed_outline> look_into_signed(byte_view wire) {
-  msgpack_reader in{wire, wire.size()};
-  in.array_exactly(6);
-  const auto format = in.text(signed_label_size_max), type = in.text(signed_label_size_max);
-  in.text(signed_label_size_max);
-  signed_outline found{type, in.blob(wire.size())};
-  if (!in.good() || !format.starts_with("hanse-signed-") || !check_values(found.content)) return std::nullopt;
-  in.raw(); // the group
-  found.members = in.array(wire.size());
-  for (std::size_t i = 0; i < found.members; ++i)
-    if (!in.nil() && !in.raw().empty()) ++found.signers;
-  return found;
-}
 
 std::string body_in_words(byte_view arguments) {
   if (!check_values(arguments)) return size_text(arguments.size());

@@ -6,13 +6,6 @@
 
 namespace hanse::app {
 
-shared_text shown_store::replace(const std::string& key, shared_text value) {
-  const auto place = values.try_emplace(key).first;
-  place->second.swap(value);
-  if (!place->second) values.erase(place);
-  return value;
-}
-
 std::int64_t run_journal::micros_at(steady_time time) const {
   return std::chrono::duration_cast<std::chrono::microseconds>(time - started).count();
 }
@@ -92,23 +85,36 @@ void run_journal::add(trace_moment moment) {
 }
 
 void run_journal::add_locked(trace_moment moment) {
-  constexpr std::size_t moments_max = 1'000'000; // about 300 MB; with fewer, a long run loses an early violation
+  constexpr std::size_t moments_max = 1'000'000; // about 300 MB; with fewer, a search sees less of a long run
+  if (picture && (moment.what == "fault" || moment.what == "recovery"))
+    picture->add({.kind = moment.what == "fault" ? sim::moment_kind::fault : sim::moment_kind::recovery,
+                  .node = moment.node,
+                  .text = moment.text,
+                  .label = moment.key});
   if (!is_traced) return;
   if (log()) log_moment(moment);
-  for (auto& change : moment.changes)
-    change.before = history_.stores[{moment.node, moment.key}].replace(change.key, change.after);
-  changes_kept_ += moment.changes.size();
-  auto& moments = history_.moments;
-  moments.push_back(std::move(moment));
-  for (; moments.size() + changes_kept_ > moments_max; moments.pop_front()) {
-    changes_kept_ -= moments.front().changes.size();
-    ++history_.moments_dropped;
-  }
+  history_.moments.push_back(std::move(moment));
+  if (history_.moments.size() > moments_max) history_.moments.pop_front();
+}
+
+void run_journal::fail(sim::blame why) {
+  add(trace_moment{why.at_us, "violation", "", why.text});
+  if (picture) picture->fail(std::move(why));
+}
+
+sim::moment_number run_journal::show_call(const std::string& node, const std::string& text) {
+  add(trace_moment{now_us(), "call", node, text});
+  return picture ? picture->add_call(node, text) : 0;
+}
+
+void run_journal::show_answer(sim::moment_number call, const std::string& node, const std::string& text) {
+  add(trace_moment{now_us(), "answer", node, text});
+  if (picture) picture->add_answer(call, text);
 }
 
 /// Leaves out what the invariants log themselves, and what only marks other moments.
 void run_journal::log_moment(const trace_moment& m) {
-  if (m.is_own || m.what == "commit" || m.what == "evidence" || m.what.starts_with("handle")) return;
+  if (m.is_own || m.what == "commit" || m.what.starts_with("handle")) return;
   auto text = (m.text.starts_with(m.what) ? "" : m.what + ' ') + (m.text.empty() ? m.label : m.text);
   if (!m.peer.empty()) text += (m.what == "received" ? " from " : " to ") + m.peer;
   const auto node = std::ranges::find(logged_nodes_, m.node.substr(0, m.node.find('\''))); // a twin is NAME'
@@ -185,7 +191,6 @@ run_history run_journal::finish() {
   history_.ended_us = now_us();
   latest_.clear();
   open_faults_.clear();
-  changes_kept_ = 0;
   return std::exchange(history_, {});
 }
 

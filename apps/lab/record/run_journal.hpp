@@ -5,6 +5,7 @@
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/lab/checks/history.hpp"
 #include "hanse/lab/checks/trace.hpp"
+#include "hanse/lab/picture/run_picture.hpp"
 #include "hanse/lab/plan/counts.hpp"
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/lab/record/event_logs.hpp"
@@ -52,46 +53,17 @@ struct protocol_sample {
   std::uint64_t messages = 0, bytes = 0; ///< the bytes of their arguments
 };
 
-using shared_text = std::shared_ptr<const std::string>;
-
-/// What a commit has done to one key of a durable engine. A null value is an absent one.
-struct stored_change {
-  std::string key;
-  shared_text after = {};
-  shared_text before = {}; ///< the journal fills it in
-};
-
-/// The values of a durable engine, in words.
-struct shown_store {
-  std::string engine; ///< its name
-  std::map<std::string, shared_text> values;
-
-  /// Sets or erases a value, and returns the one before.
-  shared_text replace(const std::string& key, shared_text value);
-};
-
-/// By the node and the identity of the engine.
-using shown_stores = std::map<std::pair<std::string, std::string>, shown_store>;
-
-/// One row of the picture of a run.
+/// One thing that has happened, as the search and the text trace read it.
 struct trace_moment {
   std::int64_t at_us = 0;
-  std::string what; ///< sent, received, lost, refused, commit, store, event, call, answer, fault, recovery, violation
+  std::string what; ///< sent, received, lost, refused, commit, event, call, answer, fault, recovery, violation
   std::string node;
   std::string text = {};
-  std::string peer = {};        ///< the other end of a message
-  std::string key = {};         ///< is the same for a message and its arrival, and for a fault and its end
-  bool is_own = false;          ///< a message of Hanse's own protocols
-  std::string explanation = {}; ///< of a violation, on several lines
-  std::string label = {};       ///< the handler of a message, or the name of an event
-  std::string protocol = {};    ///< of a message
-
-  // Only a run that is drawn has these. The search reads `text`, so that is the same in all runs. But Hanse's own
-  // messages show their bodies only in a picture, or if the scenario has a domain.
-  shared_text named = {};                   ///< `text` with the names of fields, unless it is null or empty
-  std::vector<stored_change> changes = {};  ///< of a "store", whose `key` is the identity of the engine
-  std::optional<std::int64_t> held_us = {}; ///< of a "sent": since when the network has held it
-  std::uint64_t link = 0;                   ///< of a "sent": tells a link from earlier ones between the same nodes
+  std::string peer = {};     ///< the other end of a message
+  std::string key = {};      ///< is the same for a message and its arrival, and for a fault and its end
+  bool is_own = false;       ///< a message of Hanse's own protocols
+  std::string label = {};    ///< the handler of a message, or the name of an event
+  std::string protocol = {}; ///< of a message
 };
 
 struct run_history {
@@ -106,14 +78,13 @@ struct run_history {
   std::vector<traffic_sample> traffic;    ///< the same
   std::vector<protocol_sample> protocols; ///< the same, but with the set-up
   std::deque<reported_event> events;
-  std::vector<std::string> call_lines;     ///< each attempt as in the `history` of a load; only for Python
-  std::deque<trace_moment> moments;        ///< only in a traced run
-  std::size_t moments_dropped = 0;         ///< from the front, to bound the memory
-  shown_stores stores;                     ///< after the last moment; only in a run that is drawn
-  sim::trace_log log;                      ///< after `keep_log`: what the invariants have seen, and the moments
-  sim::counts checked;                     ///< operations whose results were checked
-  sim::counts hit_payloads;                ///< of processes, by the kind of fault
-  std::set<std::string> unjudged;          ///< what checks have had to leave out, in words
+  std::vector<std::string> call_lines;             ///< each attempt as in the `history` of a load; only for Python
+  std::deque<trace_moment> moments;                ///< only in a traced run
+  std::shared_ptr<const sim::run_picture> picture; ///< only of a run that is drawn
+  sim::trace_log log;                              ///< after `keep_log`: what the invariants have seen, and the moments
+  sim::counts checked;                             ///< operations whose results were checked
+  sim::counts hit_payloads;                        ///< of processes, by the kind of fault
+  std::set<std::string> unjudged;                  ///< what checks have had to leave out, in words
   std::vector<reported_event> lost_events; ///< without a name: a simulated crash has cut off the events of a commit
 };
 
@@ -133,6 +104,7 @@ public:
   const bool is_traced;
   bool keeps_calls = false;                 ///< asks for the lines of calls, even if no step judges them
   std::atomic<bool> is_in_schedule = false; ///< so another fault may still begin
+  sim::run_picture* picture = nullptr;      ///< null unless a simulation is drawn
   const steady_time started = steady_now();
   std::int64_t micros_at(steady_time time) const;
   std::int64_t now_us() const { return micros_at(steady_now()); }
@@ -146,6 +118,7 @@ public:
   void add(const traffic_sample& traffic);
   void add(protocol_sample sent);
   void add(trace_moment moment); ///< does nothing unless the run is traced
+  void fail(sim::blame why);     ///< for the trace and the picture
   void count_checked(const std::string& kind, std::uint64_t count);
   void note_unjudged(std::string text);
   void step_ends(const std::string& kind, const std::string& name);
@@ -208,6 +181,11 @@ public:
   std::size_t keep_call_line(std::string line, std::optional<std::size_t> number);
   std::vector<std::string> call_lines() const;
 
+  /// Note a call and its answer for the trace and the picture. `blame::calls` takes the number of the call.
+  sim::moment_number show_call(const std::string& node, const std::string& text);
+  void show_answer(sim::moment_number call, const std::string& node, const std::string& text);
+  std::map<std::size_t, sim::moment_number> calls_of_lines; ///< only in a picture
+
 private:
   void add_locked(trace_moment moment);
   void log_moment(const trace_moment& moment);
@@ -221,7 +199,6 @@ private:
   run_history history_;
   std::vector<ended_step> last_steps_;
   std::int64_t last_stamp_us_ = 0, last_outcome_us_ = -1;
-  std::size_t changes_kept_ = 0;                   ///< in all moments
   std::map<std::string, sim::call_history> calls_; ///< by protocol
   std::map<std::string, std::size_t> latest_;      ///< the index of the most recent event of each name
   /// The indexes of the faults that have not ended, by kind and place. Churn leaves too many ended ones to search.

@@ -7,6 +7,7 @@
 #include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/replicas/handler_name.hpp"
 #include "hanse/lab/replicas/internal/attack_hits.hpp"
+#include "hanse/lab/replicas/internal/fault_recorder.hpp"
 #include "hanse/lab/replicas/internal/field_names.hpp"
 #include "hanse/lab/replicas/internal/held_messages.hpp"
 #include "hanse/lab/replicas/internal/message_fields.hpp"
@@ -64,6 +65,8 @@ struct faulty_replicas::sending : faulty_message {
   std::optional<message_fields> read_fields = {};
   sides heard_on = 0;
   sim::message_fate fate = {};
+  message_origin origin = {}; ///< this and the next member are for the picture
+  std::string notes = {};
 
   message_fields fields_of(byte_view arguments) const { return {arguments, handlers, header.handler, programs}; }
   const message_fields& fields() {
@@ -107,6 +110,10 @@ std::string handler_of(const envelope& m) {
   return std::string{name.starts_with("h:") ? name.substr(2) : ""};
 }
 
+engine_finder engines_at(const router& at) {
+  return [&at](const identity& id) { return at.engines().find(id); };
+}
+
 faulty_replicas::faulty_replicas(replica_stage stage)
     : stage_(std::move(stage)), held_(std::make_unique<held_messages>(stage_)) {}
 faulty_replicas::~faulty_replicas() = default;
@@ -139,7 +146,7 @@ void faulty_replicas::add(const std::string& node, strategy how) {
 void faulty_replicas::prepare(const std::vector<std::string>& names, const std::vector<sim::action>& schedule) {
   names_ = names;
   misdeeds_.clear();
-  is_calm_ = false;
+  is_calm_ = has_liars_ = false;
   has_adversary_ = std::ranges::any_of(schedule, &sim::action::is<sim::adversary_fault>);
   is_used_ |= has_adversary_;
   for (const auto& a : schedule) {
@@ -151,7 +158,7 @@ void faulty_replicas::prepare(const std::vector<std::string>& names, const std::
     if (!hit->aim.round.empty()) add_round_field(hit->aim.round);
     if (!hit->is_by_replica()) continue;
     auto& state = state_of(names[hit->node]);
-    state.is_faulty = true;
+    has_liars_ = state.is_faulty = true;
     state.changes_fields |= hit->way == misdeed_kind::change;
     if (hit->way != misdeed_kind::twins) continue;
     auto& twin = state_of(twin_name(names[hit->node]));
@@ -174,7 +181,9 @@ void faulty_replicas::apply(const sim::action& a, std::function<void()> reboot, 
   stage_.after(length, [this, node, length, put_back, reboot] {
     if (is_calm_ || !stage_.has_power(node)) return;
     ++happened_[std::string{to_string(misdeed_kind::forget)}];
-    if (report) report(node, "", "forgets the last " + std::to_string(length) + " ms");
+    const auto text = "forgets the last " + std::to_string(length) + " ms";
+    if (report) report(node, "", text);
+    if (recorder) recorder->picture.add({sim::moment_kind::misdeed, node, text});
     put_back();
     reboot();
   });
@@ -252,21 +261,21 @@ std::string faulty_replicas::name_of_handler(const envelope& message) {
 
 // --- sending ---
 
-void faulty_replicas::intercept(const std::string& name, const router& at, std::vector<post>& posts) {
+void faulty_replicas::intercept(const std::string& name, const engine_finder& engines, std::vector<post>& posts) {
   if (!is_used_) return;
   auto& state = state_of(name);
   for (auto& in : std::exchange(state.unheard, {}))
-    if (const auto* engine = at.engines().find(in.message.destination))
+    if (const auto* engine = engines(in.message.destination))
       compat::deliver(engine->gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
                       caf::make_message(std::vector{std::move(in)}), nullptr);
   const auto core = state.core.lock();
   if (!core || (!state.is_faulty && misdeeds_.empty() && !has_adversary_)) return;
   for (auto& burst : std::exchange(posts, std::exchange(state.due, {}))) {
-    const auto* engine = at.engines().find(burst.message.source);
+    const auto* engine = engines(burst.message.source);
     const auto& to = burst.message.destination;
     // Byzantine actions and twins confirm messages that no engine gets, and those must not be awaited as causes.
-    if (state.is_faulty || !misdeeds_.empty()) burst.causes.clear();
-    if (!engine || at.engines().contains(to) || to == core->services->self)
+    if (state.is_faulty || has_liars_) burst.causes.clear();
+    if (!engine || engines(to) || to == core->services->self)
       posts.push_back(std::move(burst));
     else
       for (auto& p : singles_of(std::move(burst))) send(name, *engine->key, std::move(p), posts);
@@ -287,12 +296,13 @@ void faulty_replicas::send(const std::string& name, const key_pair& key, post p,
             *header,
             p.message.kind == message_kind::reply ? std::span<const handler_types>{} : handlers,
             program_names_.get()};
+  if (recorder) s.origin = recorder->take(name, p.message);
   for (auto& [field, was_seen] : round_fields_)
     if (was_seen == 0 && s.fields().number(field)) was_seen = 1;
   auto& replica = state_of(s.node);
   if (replica.changes_fields) s.fields().add_to(replica.earlier);
   s.heard_on = hearing_sides(s);
-  if (s.heard_on == 0 && (sender.is_faulty || !p.reliable)) return give_up(p);
+  if (s.heard_on == 0 && (sender.is_faulty || !p.reliable)) return leave_out(s, p);
   if (!sender.is_faulty) {
     cross_network(s);
     return pass_on(s, p, 0, now);
@@ -301,7 +311,7 @@ void faulty_replicas::send(const std::string& name, const key_pair& key, post p,
   for (auto& m : misdeeds_)
     if (m.what.is_by_replica() && names_[m.what.node] == s.node) misbehave(m, s);
   for (const auto& how : replica.strategies) how(s);
-  if (s.copies.empty()) return give_up(p);
+  if (s.copies.empty()) return leave_out(s, p);
   cross_network(s);
   s.header.position = {}; // otherwise, receivers drop what a twin numbers too low, and wait for what is left out
   const auto head = split_call(p.message.body.view()).header.empty() ? bytes{} : encode(s.header);
@@ -455,7 +465,6 @@ void faulty_replicas::cross_network(sending& s) {
        fate.is_lost      ? "lost"
        : fate.held_until ? "held back"
                          : std::to_string(fate.late_ms) + " ms late");
-  if (on_hold && !is_reliable && !fate.is_lost) on_hold(s.from, s.to, s.original.message);
   if (!is_reliable)
     s.fate = std::move(fate);
   else if (fate.held_until)
@@ -466,11 +475,15 @@ void faulty_replicas::cross_network(sending& s) {
 
 /// A twin has no network, so the router of its node sends for it.
 void faulty_replicas::pass_on(const sending& s, post p, time_ms late_ms, std::vector<post>& now) {
-  if (s.fate.is_lost) return give_up(p);
+  if (s.fate.is_lost) return leave_out(s, p);
+  const bool is_beside_its_copy = s.copies.size() > 1 && late_ms == 0 && s.fate.is_normal();
+  const auto shown =
+      recorder ? recorder->show(s.origin, s.from, s.to, p.message, is_beside_its_copy ? "" : s.notes) : 0;
   late_ms += s.fate.late_ms;
   const passage way{s.from != s.node, false, s.heard_on};
   const bool is_noted = (has_twin(s.node) || has_twin(s.to)) && !place_of(p.message.destination).is_elsewhere;
-  const auto note_passage = [this, way, is_noted](const post& sent) {
+  const auto note_passage = [this, way, is_noted, shown](const post& sent) {
+    if (recorder) recorder->hand_to_router(shown, sent.message);
     if (is_noted) passages_[passage_key(sent.message)].push_back(way);
   };
   if (late_ms == 0 && !way.is_from_twin && !s.fate.held_until) {
@@ -491,6 +504,12 @@ void faulty_replicas::pass_on(const sending& s, post p, time_ms late_ms, std::ve
   stage_.after(late_ms, hand_over);
 }
 
+/// A twin that only listens sends all the time, so the picture leaves that out.
+void faulty_replicas::leave_out(const sending& s, const post& p) {
+  if (recorder && (s.from == s.node || !s.notes.empty())) recorder->show(s.origin, s.from, s.to, p.message, s.notes);
+  give_up(p);
+}
+
 /// Tells the engine that a one-way message has arrived, or later that a request has had no answer.
 void faulty_replicas::give_up(const post& p) {
   if (!p.reply_to) return;
@@ -507,7 +526,8 @@ void faulty_replicas::wake(const std::string& name) {
   if (const auto core = state_of(name).core.lock()) compat::anon_send(core->router, flush_atom_v);
 }
 
-void faulty_replicas::note(std::string_view kind, const sending& s, const std::string& text) {
+void faulty_replicas::note(std::string_view kind, sending& s, const std::string& text) {
+  if (recorder) s.notes += (s.notes.empty() ? "" : ", ") + text;
   ++happened_[std::string{kind}];
   if (report) report(s.from, s.to, (s.handler.empty() ? "message" : s.handler) + " to " + s.to + ' ' + text);
 }

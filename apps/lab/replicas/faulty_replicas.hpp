@@ -20,6 +20,7 @@ struct message_fate;
 
 namespace hanse::test {
 
+class fault_recorder;
 class held_messages;
 class message_fields;
 class world;
@@ -63,6 +64,10 @@ struct replica_stage {
   /// Returns the node of another process that has this identity or engine, or an empty text.
   std::function<std::string(const identity&)> find_elsewhere = [](const identity&) { return std::string{}; };
 };
+
+/// Returns an engine of one node, or null.
+using engine_finder = std::function<const engine_entry*(const identity&)>;
+engine_finder engines_at(const router& at);
 
 /// A twin's clock is ahead, so that what it proposes differs, even if only by a timestamp.
 inline constexpr std::int64_t twin_ahead_ms = 1;
@@ -115,8 +120,7 @@ public:
   /// Is told what a misdeed has done to a message, perhaps within an actor.
   std::function<void(const std::string& node, const std::string& peer, const std::string& text)> report;
 
-  /// Is told of each message that waits at its sender, because the network delays it.
-  std::function<void(const std::string& node, const std::string& peer, const envelope& message)> on_hold;
+  fault_recorder* recorder = nullptr; ///< null unless the run is drawn
 
   // --- for the stage ---
 
@@ -128,7 +132,7 @@ public:
   void add_program_key(const std::string& name, key_pair key);
   program_names& names_of_programs();
 
-  void intercept(const std::string& name, const router& at, std::vector<post>& posts);
+  void intercept(const std::string& name, const engine_finder& engines, std::vector<post>& posts);
   void intercept(const std::string& name, std::vector<inbound>& messages);
 
   /// Returns handler_of a message, or for a call that begins with no atom, the name of its first argument's type.
@@ -172,8 +176,9 @@ private:
   void cross_network(sending& s);
   void pass_on(const sending& s, post p, time_ms late_ms, std::vector<post>& now);
   void give_up(const post& p);
+  void leave_out(const sending& s, const post& p);
   void wake(const std::string& name);
-  void note(std::string_view kind, const sending& s, const std::string& text);
+  void note(std::string_view kind, sending& s, const std::string& text);
 
   const replica_stage stage_;
   std::vector<std::string> names_;
@@ -185,7 +190,7 @@ private:
   sim::counts happened_, round_fields_;
   std::unique_ptr<held_messages> held_;
   sim::adversary* adversary_ = nullptr;
-  bool is_used_ = false, has_adversary_ = false, is_calm_ = false;
+  bool is_used_ = false, has_liars_ = false, has_adversary_ = false, is_calm_ = false;
 };
 
 } // namespace hanse::test

@@ -464,7 +464,7 @@ void cluster_run::finish(step_record& record, const step_result& outcome, const 
     record.problem = to_string(outcome.error());
     record.why = outcome.error();
     if (const auto cause = cluster_.platform().engine_verdict()) record.why = *cause; // whichever step has noticed it
-    cluster_.journal.add(trace_moment{cluster_.journal.now_us(), "violation", "", record.name + ": " + record.problem});
+    cluster_.journal.fail({cluster_.journal.now_us(), record.name + ": " + record.problem});
   }
   shown_.step_ended(record);
 }

@@ -4,6 +4,7 @@
 
 #include "hanse/lab/faults/replica_faults.hpp"
 #include "hanse/lab/files/engine_program.hpp"
+#include "hanse/lab/files/formula.hpp"
 #include "hanse/lab/files/site_file.hpp"
 #include "hanse/lab/plan/links.hpp"
 #include "hanse/lab/plan/scenario_keys.hpp"
@@ -529,6 +530,19 @@ sim_path read_path(object_reader& in) {
   return path;
 }
 
+expected<json> computed_variable(const std::string& formula, const json& variables) {
+  const auto number_called = [&](const std::string& name, std::optional<double> argument) -> expected<double> {
+    if (argument || !variables.contains(name))
+      return error{errc::bad_value, "no variable \"" + name + R"(" in "set")" + suggestion(name, keys_of(variables))};
+    if (!variables[name].is_number()) return error{errc::bad_value, "the variable \"" + name + "\" is no number"};
+    return variables[name].get<double>();
+  };
+  HANSE_TRY(const auto value, value_of_formula(formula, std::nullopt, number_called));
+  if (std::isnan(value)) return error{errc::bad_value, "it is undefined, as after a division by 0"};
+  if (value != std::floor(value) || std::abs(value) > 1e15) return json(value);
+  return value < 0 ? json(static_cast<std::int64_t>(value)) : json(static_cast<std::uint64_t>(value));
+}
+
 expected<scenario_file> parse_scenario(std::string_view text, const std::filesystem::path& file, scenario_runner runner,
                                        const scenario_variables& variables, std::optional<std::uint64_t> seed,
                                        std::uint32_t nodes, const std::string& fidelity) {
@@ -550,6 +564,12 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
     if (values.contains(name)) {
       if ((filled_bytes += size_of[name]) <= filled_bytes_max) return values[name];
       problems.add(path, "the variables add more than " + std::to_string(filled_bytes_max >> 20) + " MiB to the file");
+      return {};
+    }
+    if (name.find_first_of("+-*/^(") != name.npos) {
+      auto computed = computed_variable(name, values);
+      if (computed) return std::make_optional(*std::move(computed));
+      problems.add(path, "${" + name + "}: " + computed.error().detail);
       return {};
     }
     const auto close = ++unknown <= suggestions_max ? suggestion(name, keys_of(values)) : "";

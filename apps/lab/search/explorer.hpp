@@ -45,6 +45,9 @@ public:
   /// Returns nothing if the next attempt depends on a result that is still missing.
   std::optional<attempt> next();
 
+  /// Returns the faults of a run that begins anew. The first seed has only those of the scenario.
+  fault_plan fresh_faults(std::uint64_t seed);
+
   /// Takes the results in the order of their attempts.
   void learn(attempt_result result) { results_.push_back(std::move(result)); }
 
@@ -60,7 +63,6 @@ private:
   };
 
   bool chance(std::uint64_t percent) { return random_.below(100) < percent; }
-  fault_plan fresh_faults(std::uint64_t seed);
   fault_plan chosen_faults(std::uint64_t seed);
   std::uint64_t adversary_percent() const;
   action adversary_from(time_ms at);

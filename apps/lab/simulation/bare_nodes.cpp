@@ -94,6 +94,7 @@ expected<unit> bare_nodes::prepare(node_configs configs) {
 
 expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& name, simulated_engines& engines,
                                                           const std::function<void(node_options&)>& simulate) {
+  const auto original = name.substr(0, name.find('\'')); // of a twin
   auto tuning = std::make_shared<node_tuning>();
   tuning->stand_in_router = [&](node_core& core) { return network.attach(name, core); };
   tuning->environment.is_monitored = false;
@@ -103,7 +104,7 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
   };
   tuning->environment.capacity = limits_;
   node_options options{.name = name};
-  options.key = world_.key(name);
+  options.key = world_.key(original);
   options.log = log_level::warning;
   options.sink = [&directory = directory_, name](log_level level, std::string_view event, const log_fields& fields) {
     append_to_log(directory / name, level, event, fields);
@@ -111,10 +112,10 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
   options.tuning = std::move(tuning);
   simulate(options);
   HANSE_TRY(auto started, node::start(world_.actors(), std::move(options)));
-  const auto& configured = *engines_.at(name);
-  for (const auto& e : configured) started->core()->catalog->reserve_name(e.name, key_of(name, e).identity());
+  const auto& configured = *engines_.at(original);
+  for (const auto& e : configured) started->core()->catalog->reserve_name(e.name, key_of(original, e).identity());
   for (const auto& e : configured) {
-    engine_options own{.name = e.name, .key = key_of(name, e), .peers = e.peers};
+    engine_options own{.name = e.name, .key = key_of(original, e), .peers = e.peers};
     own.callers = e.access.callers;
     own.handler_callers = e.access.handler_callers;
     if (const auto shared = engines.peers.find(e.name); shared != engines.peers.end())

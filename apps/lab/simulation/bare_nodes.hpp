@@ -1,5 +1,5 @@
 // Starts the nodes of a simulation with "fidelity": "engines". Such a node has the engines of its configuration and
-// their handles, but no router, links, disk or files. lab/world/direct_network.hpp carries its messages.
+// their handles, but no router, links or files. lab/world/direct_network.hpp carries its messages.
 #pragma once
 
 #include "hanse/lab/platforms/platform.hpp"

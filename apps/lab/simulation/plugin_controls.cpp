@@ -1,6 +1,9 @@
 #include "hanse/lab/simulation/plugin_controls.hpp"
 
+#include "hanse/lab/replicas/faulty_replicas.hpp"
+#include "hanse/lab/simulation/engine_reports.hpp"
 #include "hanse/lab/workload/internal/run_state.hpp"
+#include "hanse/lab/world/recorder/picture_recorder.hpp"
 
 namespace hanse::app {
 namespace {
@@ -35,13 +38,37 @@ void plugin_controls::node_ended(const std::string& node) {
 }
 
 void plugin_controls::after(std::uint64_t delay_ms, std::function<void()> action) {
-  if (run_.world) run_.world->after(delay_ms, [this, action = std::move(action)] { run_guarded(action); });
+  if (world_) world_->after(delay_ms, [this, action = std::move(action)] { run_guarded(action); });
 }
 
 void plugin_controls::event(const std::string& name, const std::vector<event_field>& fields) {
-  log_fields entry{{"engine", "control"}, {"event", name}};
+  if (!world_) return;
+  log_fields entry;
   for (const auto& field : fields) entry.emplace_back(field.name, field.value);
-  if (run_.report_event) run_.report_event(entry);
+  if (auto* recorder = world_->recorder()) recorder->report("", {}, name, entry);
+  reports_->add_event("", "control", name, entry);
+}
+
+void plugin_controls::expect(bool holds, const std::string& what, const std::vector<std::size_t>& blamed) {
+  ++checks_;
+  if (!holds && world_)
+    reports_->fail(failed_at(what, {errc::bad_value, "does not hold: " + what}), {.events = blamed});
+}
+
+/// A control hears of an event a moment later, so that it may report events itself.
+void plugin_controls::attach(test::world& world, engine_reports& reports) {
+  world_ = &world;
+  reports_ = &reports;
+  reports.on_event = [this](const reported_event& e) {
+    ++events_;
+    if (controls_.empty() || !world_ || e.node.empty() || world_->faulty().is_faulty(e.node)) return;
+    auto fields = e.fields();
+    auto engine = std::move(fields.extract("engine").mapped());
+    world_->when_idle([this, event = engine_event{events_, e.node, std::move(engine), e.name, std::move(fields)}] {
+      for (std::size_t i = 0, count = controls_.size(); i < count; ++i)
+        run_guarded([&] { controls_[i].second->reported(event); });
+    });
+  };
 }
 
 run_control& plugin_controls::find_or_make(factory make) {
@@ -58,11 +85,12 @@ void plugin_controls::tell_all(void (run_control::*change)(const std::string&), 
 }
 
 void plugin_controls::run_guarded(const std::function<void()>& action) const {
-  if (!run_.world) return;
+  if (!world_) return;
   try {
     action();
   } catch (const std::exception& thrown) {
-    run_.fail(std::string{"a plug-in's control threw: "} + thrown.what());
+    reports_->fail(
+        failed_at("a control", {errc::engine_error, std::string{"a plug-in's control threw: "} + thrown.what()}));
   }
 }
 

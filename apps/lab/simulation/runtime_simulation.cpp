@@ -7,8 +7,6 @@
 #include "hanse/crypto/keys/internal/file_sync.hpp"
 #include "hanse/lab/agent/lab_probe.hpp"
 #include "hanse/lab/agent/process_replica.hpp"
-#include "hanse/lab/agent/sent_meter.hpp"
-#include "hanse/lab/agent/tls_meter.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/faults/asynchrony_faults.hpp"
 #include "hanse/lab/faults/misdeeds.hpp"
@@ -16,22 +14,21 @@
 #include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
-#include "hanse/lab/record/body_summary.hpp"
 #include "hanse/lab/record/run_record.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/replicas/stand_in_signatures.hpp"
 #include "hanse/lab/simulation/bare_nodes.hpp"
-#include "hanse/lab/simulation/engine_watch.hpp"
-#include "hanse/lab/simulation/picture_recorder.hpp"
+#include "hanse/lab/simulation/engine_reports.hpp"
 #include "hanse/lab/simulation/plugin_controls.hpp"
+#include "hanse/lab/simulation/run_tracer.hpp"
 #include "hanse/lab/simulation/set_up_progress.hpp"
 #include "hanse/lab/simulation/shared_adverts.hpp"
 #include "hanse/lab/simulation/simulated_mirror.hpp"
 #include "hanse/lab/simulation/simulated_program.hpp"
+#include "hanse/lab/simulation/traffic_counter.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
+#include "hanse/lab/world/recorder/picture_recorder.hpp"
 #include "hanse/lab/world/wiring.hpp"
-#include "hanse/protocols/wire/call_header.hpp"
-#include "hanse/text/json/body_text.hpp"
 #include "hanse/text/json/json_field.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
@@ -60,41 +57,6 @@ expected<node_config> simulated_config(const std::string& text, const std::files
   return config;
 }
 
-/// Describes messages for people. It remembers recent bodies, because replicas send each of them to all their peers.
-class message_describer {
-public:
-  /// Returns the protocol and the body.
-  std::string words_of(const envelope& m) {
-    if (m.kind == message_kind::fault)
-      if (const auto fault = decode_fault(m.body.view()))
-        return "error " + printable(to_string(error{fault->code, fault->detail})) + " " + to_string(m.protocol);
-    const auto arguments = arguments_of(split_call(m.body.view()).arguments);
-    if (bodies_.size() == bodies_max) bodies_.clear();
-    const auto [body, is_new] = bodies_.try_emplace(to_bytes(arguments));
-    if (is_new) body->second = body_in_words(arguments);
-    const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
-    return kind + body->second + " " + to_string(m.protocol);
-  }
-
-  /// Returns only the size and the protocol. This is much quicker than `words_of`.
-  static std::string outline_of(const envelope& m) {
-    return std::to_string(m.body.size()) + " bytes " + to_string(m.protocol);
-  }
-
-  /// Returns a text that is the same for a message and its arrival.
-  std::string key_of(const envelope& m) {
-    const auto [source, is_new] = sources_.try_emplace(m.source);
-    if (is_new) source->second = to_short_string(m.source);
-    return source->second + std::to_string(m.id);
-  }
-
-private:
-  static constexpr std::size_t bodies_max = 32; ///< with more, large bodies take more memory
-
-  std::map<bytes, std::string> bodies_;
-  std::map<identity, std::string> sources_;
-};
-
 class simulation final : public simulated_nodes, virtual_time {
 public:
   simulation(const scenario_file& plan, std::filesystem::path directory)
@@ -116,9 +78,8 @@ public:
     if (plan.links_on_use) world_.wires().make_links_free();
     internal::skips_syncs = true;
     current_crash_witness = &witness_;
-    controls_.attach({&world_, std::bind_front(&simulation::note_event, this, ""), [this](const std::string& why) {
-                        fail_for_engine(failed_at("a control", {errc::engine_error, why}));
-                      }});
+    reports_.run = &run_.state();
+    controls_.attach(world_, reports_);
     if (!hosts_.empty()) stage_.start_ms = node_start_ms;
     run_.on_caused_fault = [this](const sim::action& fault) { journal_->add(fault); };
     stage_.on_fault = [this](const sim::action& fault, bool begins) {
@@ -151,7 +112,7 @@ public:
   }
 
   ~simulation() override {
-    is_closing_ = true;
+    reports_.is_closing = true;
     controls_.detach();
     stage_.stop();
     switches_.clear();
@@ -192,7 +153,7 @@ public:
       HANSE_CHECK(boot(name, h));
     }
     if (const auto twin = test::twin_name(name); world_.faulty().has_twin(name) && !hosts_.contains(twin)) {
-      HANSE_CHECK(copy_for_twin(directory_ / name, directory_ / twin));
+      if (!bare_) HANSE_CHECK(copy_for_twin(directory_ / name, directory_ / twin));
       hosts_[twin].index = h.index;
       hosts_[twin].launches = programs;
       hosts_[twin].engines = h.engines;
@@ -240,7 +201,7 @@ public:
     return programs_work();
   }
 
-  std::optional<check_verdict> engine_verdict() const override { return engine_verdict_; }
+  std::optional<check_verdict> engine_verdict() const override { return reports_.verdict; }
 
   control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,
                      step_scope&) override {
@@ -248,7 +209,8 @@ public:
     const auto late = [timeout] {
       return error{errc::timed_out, "the node did not answer within " + std::to_string(timeout.count()) + " ms"};
     };
-    if (!wait([&] { return !world_.is_paused(name); }, deadline)) return late();
+    if (const internal::cause_scope others_run{0}; !wait([&] { return !world_.is_paused(name); }, deadline))
+      return late();
     const auto backend = hosts_.at(name).backend;
     if (!backend) return error{errc::unreachable, "the node is not running"};
     world_.work_for(name);
@@ -292,30 +254,38 @@ public:
     }
     journal_ = journal;
     run_.state().log = journal ? journal->log() : nullptr;
-    engines_.reset();
-    if (picture_) picture_->journal = journal;
-    if (bare_ && journal && journal->is_measured())
-      bare_->network.on_send = [this](const post& p) {
-        meter_.count_direct(p);
-        bytes_of_bare_ += p.message.body.size();
-      };
-    if (!journal || !journal->is_traced) return;
-    const auto observer = [this](const test::sighting& s) { note_message(s); };
-    world_.observe(observer);
-    if (bare_) bare_->network.observer = observer;
+    reports_.journal = journal;
+    traffic_.journal = plan_.figures.empty() ? nullptr : journal;
+    tracer_.reset();
+    if (!journal) return;
+    if (auto* recorder = world_.recorder()) journal->picture = &recorder->picture;
+    if (bare_) bare_->network.shows_messages = journal->is_traced || journal->picture;
+    if (bare_ && journal->is_measured()) bare_->network.on_send = [this](const post& p) { traffic_.count(p); };
+    if (!journal->is_traced) return;
     std::map<identity, std::string> nodes;
     for (const auto& [name, h] : hosts_) nodes.emplace(*identity_of(name), name);
-    if (!nodes.empty()) engines_.emplace(*journal, std::move(nodes), picture_.get());
+    tracer_.emplace(*journal, run_.state(), std::move(nodes));
+    world_.observe([this](const test::sighting& s) {
+      if (tracer_) tracer_->see(s);
+    });
   }
 
   void prepare_picture() override {
-    picture_ = std::make_unique<picture_recorder>();
-    world_.faulty().on_hold = [this](const std::string& node, const std::string& peer, const envelope& m) {
-      if (journal_) held_since_.emplace(std::tuple{node, peer, describer_.words_of(m)}, journal_->now_us());
-    };
+    auto& recorder = world_.begin_picture();
+    for (std::uint32_t i = 0; i < names_.size(); ++i)
+      recorder.add_node(hosts_.empty() ? run_.node(i).node_id() : *identity_of(names_[i]), run_.state().hosts[i],
+                        names_[i]);
   }
 
-  void complete_picture(run_history& history) override { picture_->complete(history, run_.state(), names_); }
+  std::shared_ptr<const sim::run_picture> complete_picture() override {
+    auto& known = world_.recorder()->names.known;
+    for (const auto& [id, node] : run_.state().owners) known.add(id, '@' + names_[node]);
+    if (const auto& domain = run_.state().domain) {
+      known.add(domain->domain(), '#' + printable(domain->rule.name));
+      for (const auto& topic : domain->topics) known.add(topic.value.topic, '#' + printable(topic.value.name));
+    }
+    return std::make_shared<const sim::run_picture>(world_.end_picture());
+  }
 
   void note_set_up() override { note_progress(); }
 
@@ -329,12 +299,10 @@ public:
   }
 
   std::optional<traffic_sample> sent() override {
-    if (bare_) return traffic_sample{0, 0, meter_.other_messages(), bytes_of_bare_, 0, meter_.own_messages()};
-    auto bytes = bytes_of_ended_ + bytes_of_tls_;
-    for (const auto& [name, h] : hosts_) bytes += h.backend ? bytes_sent_by(*h.backend) : 0;
-    const auto& wires = world_.wires().counts();
-    bytes -= std::min(bytes, wires.free_bytes + wires.free_writes * tls_meter::record_overhead);
-    return traffic_sample{0, 0, meter_.other_messages(), bytes, meter_.advert_bytes(), meter_.own_messages()};
+    std::uint64_t bytes = 0;
+    if (!bare_)
+      for (const auto& [name, h] : hosts_) bytes += h.backend ? bytes_sent_by(*h.backend) : 0;
+    return traffic_.sample(bytes, world_.wires().counts());
   }
 
   expected<judged_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) override {
@@ -393,11 +361,12 @@ public:
     for (const auto& scheme : memory_ ? memory_->stand_ins() : std::set<std::string>{})
       network.note += (network.note.empty() ? "" : "; ") + ("the simulator stood in for " + scheme) +
                       "://, whose code needs a machine and did not run";
+    if (journal_ && controls_.checks() > 0) journal_->count_checked("expectations", controls_.checks());
     auto ran = run_.result();
     ran.round_fields = world_.faulty().round_fields();
     ran.attack_hits = world_.faulty().attack_counts();
     ran.hit_aims = stage_.hit_aims();
-    ran.undone_turns = undone_turns_;
+    ran.undone_turns = reports_.undone_turns;
     ran.adversary_deeds = stage_.adversary_deeds();
     ran.restated = world_.faulty().restated();
     for (auto& [name, h] : hosts_)
@@ -440,7 +409,7 @@ private:
   }
 
   expected<unit> programs_work() const {
-    if (engine_verdict_) return *engine_verdict_;
+    if (reports_.verdict) return *reports_.verdict;
     return ok();
   }
 
@@ -470,40 +439,10 @@ private:
     machine.reads_blake3 = has_blake3();
   }
 
-  /// Prepares a node for an experiment, in which it counts the bytes of a real one.
-  void measure(node_tuning& tuning) {
-    tuning.environment.observers.push_back(&meter_);
-    tuning.sessions = [this, plain = tuning.sessions](link_role role, const link_config& link) {
-      const auto pays_as = plan_.links_on_use ? std::nullopt : std::optional{role};
-      return std::make_unique<tls_meter>(plain(role, link), pays_as, bytes_of_tls_);
-    };
-  }
-
-  void note_sent(const std::string& protocol, const sent_meter::amount& amount) {
-    if (!journal_ || plan_.figures.empty()) return;
-    const auto now_us = journal_->now_us();
-    journal_->add(protocol_sample{now_us, now_us, protocol, amount.messages, amount.bytes});
-  }
-
   std::string running_engine() const {
     const auto h = hosts_.find(std::string{world_.running_node()});
     const auto engine = world_.running_engine();
     return engine.empty() && h != hosts_.end() ? h->second.engines.starting : engine;
-  }
-
-  /// Lets the run learn of engine events and failures from what a node logs.
-  void follow_log(const std::string& name, node_options& o) {
-    const auto shown = std::exchange(o.log, std::max(o.log, log_level::info)); // the checks need these lines
-    o.sink = [this, name, shown, write = o.sink](log_level level, std::string_view event, const log_fields& fields) {
-      if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
-      if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
-      if (event == "engine_failed" && world_.has_power(name)) note_failed_engine(name, fields);
-      if (event == "needs_whole_node") fail_for_engine(could_not_run({errc::bad_config, fields.front().second}));
-      if (level > shown) return;
-      auto timed = fields;
-      timed.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
-      write(level, event, timed);
-    };
   }
 
   void add_mirror(const std::string& name, host& h, node_tuning& tuning) {
@@ -516,14 +455,15 @@ private:
 
   expected<unit> boot_bare(const std::string& name, host& h) {
     const auto simulate = [&](node_options& o) {
-      follow_log(name, o);
+      reports_.follow_log(name, h.index, o);
       auto& observers = world_.power_on(name, o).environment.observers;
-      // The world's observer keeps a second copy of each engine event, which only such faults need.
-      if (std::ranges::none_of(plan_.scenario.faults, &sim::fault_rule::follows_events)) observers.clear();
+      // The world's observer keeps a second copy of each engine event. A node with any observer logs each undone turn.
+      static node_observer idle;
+      if (!needs_events_ && !world_.recorder()) observers = {&idle};
     };
     HANSE_TRY(h.backend, bare_->start(name, h.engines, simulate));
     run_.state().record(sim::trace_kind::start, h.index, ++h.starts);
-    controls_.node_started(name);
+    if (!is_twin(name)) controls_.node_started(name);
     return ok();
   }
 
@@ -539,7 +479,7 @@ private:
     auto backend = std::make_shared<runtime_backend>(
         *h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors(), &h.engines);
     const auto simulate = [this, name, &h](node_options& o) {
-      follow_log(name, o);
+      reports_.follow_log(name, h.index, o);
       if (!plan_.stores_content) { // opening the databases of content would be a third of the start
         auto parts = std::make_shared<part_options>(*o.parts);
         if (!h.content || (h.mirror && h.mirror->has_lost_local_disk()))
@@ -552,7 +492,7 @@ private:
       if (o.memory) memory_ = o.memory.get();
       if (!h.config->mirror.empty()) add_mirror(name, h, tuning);
       choose_processor(tuning.environment.machine);
-      if (journal_ && journal_->is_measured()) measure(tuning);
+      if (journal_ && journal_->is_measured()) traffic_.equip(tuning, plan_.links_on_use);
       tuning.share_adverts = plan_.scenario.gossip;
       if (is_judged(name)) run_.node(h.index).equip(o, tuning);
       if (plan_.links_on_use && !is_twin(name)) adverts_.equip(name, o, tuning);
@@ -560,15 +500,12 @@ private:
       auto& environment = tuning.environment;
       environment.shares_metrics = true;
       environment.skips_audits = is_experiment(); // it does not look for bugs in Hanse
-      if (picture_) {
-        picture_->follow(name, world_.disk_of(name));
-        environment.observers.push_back(picture_.get());
-      }
       environment.now_us = [&h, clock = environment.now_us] {
         return clock() + static_cast<std::uint64_t>(1000 * h.config->control.clock_ahead_ms);
       };
       environment.run_actors = [this, name, run_world = environment.run_actors](const condition& done) {
         if (is_world_running_) return run_world(done); // the work calls nodes from there, and no task may interrupt it
+        const internal::cause_scope others_run{0};
         wait(done);
         world_.work_for(name);
       };
@@ -587,50 +524,13 @@ private:
     for (const auto& launch : h.launches) h.programs.emplace_back(place_of_programs(name, h), launch);
   }
 
-  /// Fails the run, unless an engine has done so before. The lines after the first explain the problem.
-  void fail_for_engine(const check_verdict& why) {
-    if (engine_verdict_) return;
-    engine_verdict_ = why;
-    if (!journal_) return;
-    const auto& problem = why.detail;
-    const auto end = std::min(problem.find('\n'), problem.size());
-    journal_->add(trace_moment{.at_us = journal_->now_us(),
-                               .what = "violation",
-                               .node = "",
-                               .text = problem.substr(0, end),
-                               .explanation = problem.substr(std::min(end + 1, problem.size()))});
-  }
-
-  /// The first field names the engine, and the second the reason. A faulty node promises nothing.
-  void note_undone_turn(const std::string& node, const log_fields& fields) {
-    if (plan_.undone_turns == undone_turn_rule::expected || world_.faulty().is_faulty(node) || fields.size() < 2)
-      return;
-    const auto& reason = fields[1].second;
-    ++undone_turns_[reason];
-    if (plan_.undone_turns == undone_turn_rule::fail && is_exception(reason))
-      fail_for_engine(
-          failed_at("a turn of " + fields[0].second,
-                    {errc::engine_down, "a turn of " + node + '/' + fields[0].second + " was undone: " + reason +
-                                            R"(; if that is intended, write "undone_turns": "expected")"}));
-  }
-
-  /// The first field names the engine, and the second the reason. A node stops its durable engines if its disk fails.
-  void note_failed_engine(const std::string& node, const log_fields& fields) {
-    if (plan_.engines_may_fail || is_closing_ || is_twin(node) || world_.faulty().is_faulty(node) ||
-        stage_.has_failed_disk(hosts_.at(node).index))
-      return;
-    const auto& engine = fields[0].second;
-    const auto reason = fields[1].second + " (at " + std::to_string(world_.now_ms()) + " ms)";
-    fail_for_engine(
-        failed_at("the end of " + engine, {errc::engine_down, failed_engine_in_words(node, engine, reason)}));
-  }
-
   program_place place_of_programs(const std::string& name, const host& h) {
     const auto reads_fields = [](const sim::action& a) {
       return a.is<sim::interception>() || a.is<sim::adversary_fault>();
     };
-    const auto on_failure = [this, index = h.index](const check_verdict& why) {
-      if (!stage_.has_failed_disk(index)) fail_for_engine(why); // otherwise, its node has stopped the engine
+    const auto on_failure = [this, name, index = h.index](const check_verdict& why) {
+      if (!stage_.has_failed_disk(index))
+        reports_.fail(why, {.nodes = {name}}); // otherwise, its node has stopped the engine
     };
     return {.world = world_,
             .backend = *h.backend,
@@ -639,7 +539,6 @@ private:
             .wall_ms = [&clock = h.backend->own_node().services()] { return clock.now_ms(); },
             .hash_seed = plan_.seed.value_or(1) + h.index,
             .needs_field_names = std::ranges::any_of(plan_.actions, reads_fields),
-            .picture = picture_.get(),
             .abort = abort_,
             .may_fail = plan_.engines_may_fail,
             .on_failure = on_failure,
@@ -647,7 +546,12 @@ private:
                 [this](const std::string& text) {
                   if (journal_) journal_->note_unjudged(text);
                 },
-            .draw = [this, name](std::string text) { note("misdeed", name, std::move(text)); },
+            .draw =
+                [this, name](std::string text) {
+                  if (auto* recorder = world_.recorder())
+                    recorder->picture.add({sim::moment_kind::misdeed, name, text});
+                  note("misdeed", name, std::move(text));
+                },
             .writes_left = [this, name, index = h.index] { return is_twin(name) ? 0 : stage_.writes_left(index); },
             .count_writes = std::bind_front(&test::world_stage::count_writes, &stage_, h.index)};
   }
@@ -656,7 +560,7 @@ private:
   expected<unit> await_programs(const std::string& name, const step_scope& scope) {
     const auto& programs = hosts_.at(name).programs;
     const auto late = [&] { return std::ranges::find(programs, false, &simulated_program::is_ready); };
-    wait([&] { return engine_verdict_ || scope.abort.is_set() || late() == programs.end(); },
+    wait([&] { return reports_.verdict || scope.abort.is_set() || late() == programs.end(); },
          std::min(scope.deadline, now() + plan_.ready_timeout));
     HANSE_CHECK(programs_work());
     if (late() == programs.end()) return ok();
@@ -671,7 +575,7 @@ private:
     if (!backend) return;
     controls_.node_ended(name);
     note_progress();
-    bytes_of_ended_ += bytes_sent_by(*backend);
+    traffic_.add_bytes(bytes_sent_by(*backend));
     const auto lose_power = [&] {
       if (is_twin(name)) world_.power_off(name);
       if (world_.has_power(name)) run_.suffer(sim::trace_kind::crash, h.index, 0);
@@ -687,7 +591,7 @@ private:
 
   /// Ends or starts a node for the stage. That takes a task, because the stage calls while the world runs.
   void switch_node(const std::string& name, bool is_on) {
-    if (is_closing_) return;
+    if (reports_.is_closing) return;
     switches_.emplace_back([this, name, is_on] {
       switches_.remove_if([](const task& t) { return t.has_ended(); }); // here, so that no task waits for itself
       auto& h = hosts_.at(name);
@@ -716,61 +620,6 @@ private:
     if (journal_) journal_->add(trace_moment{journal_->now_us(), what, node, std::move(text)});
   }
 
-  /// The first field names the engine, and the second the event.
-  void note_event(const std::string& node, const log_fields& fields) {
-    if (!journal_) return;
-    reported_event event{journal_->now_us(), node, fields[1].second};
-    for (std::size_t i = 0; i < fields.size(); ++i)
-      if (i != 1) event.add_field(std::string{fields[i].first}, fields[i].second);
-    if (!is_twin(node)) journal_->add(std::move(event));
-    if (!journal_->is_traced) return;
-    std::string text;
-    for (std::size_t i = 1; i < fields.size(); ++i)
-      text += (i == 1 ? "" : " " + std::string{fields[i].first} + "=") + fields[i].second;
-    journal_->add(trace_moment{.at_us = journal_->now_us(),
-                               .what = "event",
-                               .node = node,
-                               .text = std::move(text),
-                               .label = fields[1].second});
-  }
-
-  void note_message(const test::sighting& s) {
-    using kind = test::sighting::kind;
-    if (!journal_) return;
-    constexpr std::array names{"sent", "received", "lost", "refused"};
-    const auto& m = s.message;
-    const auto fate = s.what == kind::lost ? "lost: " : s.what == kind::refused ? to_string(error{s.why}) + ": " : "";
-    const bool is_named = picture_ && s.what != kind::received;
-    auto named = is_named ? picture_->name_later(m, fate, ' ' + to_string(m.protocol)) : nullptr;
-    const bool is_own = m.protocol.name.starts_with("hanse.");
-    const auto words = [&] { // a search reads the bodies of Hanse's own protocols only if a domain is under test
-      return !is_own || picture_ || plan_.scenario.domain ? describer_.words_of(m) : message_describer::outline_of(m);
-    };
-    trace_moment moment{journal_->now_us(),
-                        names[static_cast<std::size_t>(s.what)],
-                        name_of(s.node),
-                        s.what == kind::received ? "" : fate + words(),
-                        name_of(s.peer),
-                        describer_.key_of(m),
-                        is_own,
-                        "",
-                        world_.faulty().name_of_handler(m),
-                        m.protocol.name,
-                        std::move(named)};
-    moment.link = s.link;
-    if (s.what == kind::sent && !held_since_.empty())
-      if (const auto held = held_since_.extract({moment.node, moment.peer, moment.text}))
-        moment.held_us = held.mapped();
-    journal_->add(std::move(moment));
-  }
-
-  /// Returns the scenario's name of a node of the world.
-  std::string name_of(std::string_view host) {
-    const auto& all = run_.state().hosts;
-    const auto found = std::ranges::find(all, host);
-    return found == all.end() ? std::string{host} : names_[static_cast<std::size_t>(found - all.begin())];
-  }
-
   /// Only latencies with fractions let the microseconds mean anything.
   steady_time now() const override {
     if (world_.network().has_fractions()) return steady_time{std::chrono::microseconds{world_.now_us()}};
@@ -792,30 +641,25 @@ private:
   std::set<std::string> shaped_, slowed_; ///< the nodes whose links or disks a step has changed
   run_journal* journal_ = nullptr;
   expected<unit> restarted_ = ok();                       ///< the first error of a start after a fault
-  std::optional<check_verdict> engine_verdict_;           ///< the first failure of an engine, a program or a turn
-  sim::counts undone_turns_;                              ///< by reason
   const stop_event* abort_ = nullptr;                     ///< of the run
   std::optional<sim::real_value_signatures> real_values_; ///< because programs verify them
-  bool is_closing_ = false, is_world_running_ = false, has_told_verdict_ = false;
-  std::unique_ptr<picture_recorder> picture_; ///< null unless the run is drawn; it outlives the nodes
-  message_describer describer_;
-  std::multimap<std::tuple<std::string, std::string, std::string>, std::int64_t>
-      held_since_; ///< by sender, receiver and text
+  bool is_world_running_ = false, has_told_verdict_ = false;
+  const bool needs_events_ = std::ranges::any_of(plan_.scenario.faults, &sim::fault_rule::follows_events) ||
+                             std::ranges::any_of(plan_.actions, &sim::action::is<sim::adversary_fault>);
   const bool has_domain_ = plan_.scenario.domain || has_step(plan_.steps, "domain_create");
   shared_adverts adverts_;
-  sent_meter meter_{std::bind_front(&simulation::note_sent, this)};
-  std::uint64_t bytes_of_tls_ = 0, bytes_of_ended_ = 0,
-                bytes_of_bare_ = 0; ///< beside those that the running nodes have counted
+  traffic_counter traffic_;
   const crash_witness witness_{[this] { return world_.running_node(); }, [this] { return world_.now_ms(); },
                                [this] { return running_engine(); }};
   plugin_controls controls_{names_, plan_.seed.value_or(1)};
+  engine_reports reports_{plan_};
   sim::simulated_run run_;
   test::world& world_ = run_.state().world;
   test::world_stage& stage_ = run_.state().stage;
   std::optional<bare_nodes> bare_; ///< with "fidelity": "engines"
   std::list<task> switches_;
   std::size_t calls_after_restart_ = 0; ///< under way
-  std::optional<engine_watch> engines_;
+  std::optional<run_tracer> tracer_;
 };
 
 } // namespace

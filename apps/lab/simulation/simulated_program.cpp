@@ -5,7 +5,7 @@
 #include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/replicas/internal/field_names.hpp"
-#include "hanse/lab/simulation/picture_recorder.hpp"
+#include "hanse/lab/world/recorder/picture_recorder.hpp"
 #include "hanse/lab/world/world.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/json/json_field.hpp"
@@ -88,7 +88,7 @@ judged<unit> simulated_program::run(const program_launch& launch) {
                      {"is_faulty", world.faulty().is_faulty(place_.node)},
                      {"may_fail", place_.may_fail},
                      {"tells_names", place_.needs_field_names},
-                     {"is_drawn", place_.picture != nullptr},
+                     {"is_drawn", world.recorder() != nullptr},
                      {"may_stop", python_may_stop()}}) +
             '\n';
   while (true) {
@@ -116,6 +116,9 @@ std::string simulated_program::step_line() const {
 
 /// Lets the program run until it waits, and returns when its next timer is due.
 judged<steady_time> simulated_program::step() try {
+  if (auto* recorder = place_.world.recorder(); recorder && output_.empty())
+    for (const auto& [id, c] : channels_)
+      if (c.engine) recorder->program_wakes(place_.node, c.engine);
   // A program that has ended may have said why.
   (void)lines_->write_line(std::exchange(output_, {}) + step_line(), steady_time::max());
   while (true) {
@@ -181,9 +184,10 @@ void simulated_program::answer(const channel_id& id, channel& c, const nlohmann:
       is_ready_ = is_ready_ || hosts_the_engine;
       if (const auto hosted = identity::parse(announced->get<std::string>())) {
         world.faulty().add_program_engine(place_.node, *hosted);
-        if (place_.picture) {
-          place_.picture->add_identity(*hosted, place_.node);
-          place_.picture->add_program_engine(place_.node + '/' + engine, *hosted);
+        c.engine = *hosted;
+        if (auto* recorder = world.recorder()) {
+          recorder->engine_starts(place_.node, *hosted);
+          recorder->names.add_program_engine(place_.node + '/' + engine, *hosted);
         }
       }
     }
@@ -194,6 +198,7 @@ void simulated_program::answer(const channel_id& id, channel& c, const nlohmann:
     const bool is_ready = time_.wait([&] { return !c.input.empty() || c.cancelled != errc::none; }, deadline);
     world.work_for(place_.node);
     if (c.input.empty()) return is_ready ? c.cancelled : error{errc::timed_out};
+    if (world.recorder() && c.engine) world.recorder()->program_acts(place_.node, c.engine);
     auto line = std::move(c.input.front());
     c.input.pop_front();
     return line;
@@ -208,11 +213,12 @@ void simulated_program::learn_names(const nlohmann::json& names) {
   if (names.contains("handler"))
     known.arguments[names.value("handler", "")] = names.at("arguments").get<std::vector<std::string>>();
   if (names.contains("signed")) known.signed_values[names.value("signed", "")] = field_names_in(names.at("fields"));
-  if (place_.picture && names.contains("parameters"))
-    place_.picture->add_program_handler(place_.node + '/' + engine, names.value("handler", ""),
+  auto* const recorder = place_.world.recorder();
+  if (recorder && names.contains("parameters"))
+    recorder->names.add_program_handler(place_.node + '/' + engine, names.value("handler", ""),
                                         field_names_in(names.at("parameters")), field_names_in(names.at("results")));
-  if (place_.picture && names.contains("signed"))
-    place_.picture->add_signed_type(names.value("signed", ""), field_names_in(names.at("fields")));
+  if (recorder && names.contains("signed"))
+    recorder->names.known.signed_values.emplace(names.value("signed", ""), field_names_in(names.at("fields")));
   if (const auto seed = from_hex(names.value("key", "")); seed && seed->size() == 32)
     place_.world.faulty().add_program_key(place_.node, key_pair::from_seed(byte_view{*seed}.first<32>()));
 }

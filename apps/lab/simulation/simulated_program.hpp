@@ -16,8 +16,6 @@ class world;
 
 namespace hanse::app {
 
-class picture_recorder;
-
 /// Where a program runs. All that it refers to must outlive the program.
 struct program_place {
   test::world& world;
@@ -26,8 +24,7 @@ struct program_place {
   std::filesystem::path directory;
   std::function<time_ms()> wall_ms; ///< reads the node's clock
   std::uint64_t hash_seed = 0;
-  bool needs_field_names = false;      ///< because faults of this run aim at fields
-  picture_recorder* picture = nullptr; ///< null unless the run is drawn
+  bool needs_field_names = false; ///< because faults of this run aim at fields
   const stop_event* abort = nullptr;
   bool may_fail = false; ///< the scenario allows it to raise exceptions and to end
   std::function<void(const check_verdict&)> on_failure;
@@ -58,6 +55,7 @@ private:
   struct channel {
     std::deque<nlohmann::json> input; ///< lines that the request has not taken yet
     error cancelled;                  ///< why the request should end, if it should
+    identity engine;                  ///< that it hosts, if any
     std::optional<task> worker;
   };
   using channel_id = std::pair<std::uint64_t, std::uint64_t>; ///< the connection, and the number in it

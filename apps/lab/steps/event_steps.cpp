@@ -2,7 +2,6 @@
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/lab/checks/replica_checks.hpp"
-#include "hanse/lab/record/trace_page.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
@@ -80,22 +79,13 @@ std::vector<sim::engine_report> correct_reports(const std::string& name, step_wo
   return reports;
 }
 
-/// Highlights the reports that `found` names among `reports`, and returns the time of the last.
-std::int64_t highlight_reports(const sim::contradicting_report& found, const std::vector<sim::engine_report>& reports,
-                               step_work& w) {
-  std::int64_t last_us = 0;
+sim::blame blame_of(const sim::contradicting_report& found, const std::string& text) {
+  sim::blame why{.text = text};
   for (const auto& report : found.reports) {
-    const auto at_us = static_cast<std::int64_t>(1000 * report.at_ms);
-    const auto is_alike = [&](const auto& r) { return r.at_ms == report.at_ms && r.node == report.node; };
-    const auto is_it = [&](const auto& r) { return is_alike(r) && r.fields == report.fields; };
-    const auto earlier = std::count_if(reports.begin(), std::ranges::find_if(reports, is_it), is_alike);
-    w.nodes.journal.add(trace_moment{.at_us = at_us,
-                                     .what = "evidence",
-                                     .node = report.node,
-                                     .key = event_key(report.name, static_cast<std::size_t>(earlier))});
-    last_us = std::max(last_us, at_us);
+    why.events.push_back(report.number);
+    why.at_us = std::max(why.at_us, static_cast<std::int64_t>(1000 * report.at_ms));
   }
-  return last_us;
+  return why;
 }
 
 check_verdict nothing_to_check(const std::string& name, step_work& w) {
@@ -128,8 +118,7 @@ judged<std::vector<sim::engine_report>> agreeing_reports(const std::string& name
   const auto& found = *checked;
   if (!found) return reports;
   const auto text = printable(found->text, contradiction_size_max);
-  const auto last_us = highlight_reports(*found, reports, w);
-  w.nodes.journal.add(trace_moment{last_us, "violation", "", text});
+  w.nodes.journal.fail(blame_of(*found, text));
   return error{errc::bad_value, text};
 }
 
@@ -262,7 +251,7 @@ calm_verdict await_progress(const std::string& name, const std::vector<std::stri
   note_nodes_without_engines(late, w);
   const auto text = joined(late) + " did not report \"" + name + "\" within " + std::to_string(within.count()) +
                     " ms after the last fault";
-  w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
+  w.nodes.journal.fail({.at_us = limit_us, .text = text, .nodes = late});
   return error{errc::bad_value, text};
 }
 
@@ -323,8 +312,9 @@ calm_verdict await_followers(std::vector<sim::engine_report> causes, const std::
       const auto text = printable((*found)->text, contradiction_size_max) + ' ' + then + " within " +
                         std::to_string(rule.within_ms) + " ms after that and the last fault";
       if (rule.at == sim::follow_rule::place::each) note_nodes_without_engines(rule.nodes, w);
-      highlight_reports(**found, causes, w);
-      w.nodes.journal.add(trace_moment{deadline_us, "violation", "", text});
+      auto why = blame_of(**found, text);
+      why.at_us = deadline_us;
+      w.nodes.journal.fail(std::move(why));
       return error{errc::bad_value, text};
     }
   }

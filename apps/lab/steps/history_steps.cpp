@@ -18,19 +18,13 @@ judged<std::string> judge_order(const history_check& check, const sim::call_hist
   if (report.verdict == sim::linearizable::no) {
     const auto& culprit = history[report.culprit];
     const auto text = "not linearizable: no order explains the call by " + call_in_words(culprit, call_times::of_run);
-    if (auto& journal = w.nodes.journal; journal.is_traced) {
+    sim::blame why{culprit.answered_us, text};
+    if (w.nodes.journal.picture) {
       const auto calls = check.contradiction(history, report.culprit);
-      for (const auto& call : calls) {
-        const auto node = endpoint::parse(call.client).node;
-        journal.add(trace_moment{.at_us = call.sent_us, .what = "evidence", .node = node, .key = "call"});
-        journal.add(trace_moment{.at_us = call.answered_us, .what = "evidence", .node = node, .key = "answer"});
-      }
-      journal.add(trace_moment{.at_us = culprit.answered_us,
-                               .what = "violation",
-                               .node = "",
-                               .text = text,
-                               .explanation = contradiction_in_words(calls, call_times::of_run)});
+      why.explanation = contradiction_in_words(calls, call_times::of_run);
+      for (const auto& call : calls) why.calls.push_back(call.moment);
     }
+    w.nodes.journal.fail(std::move(why));
     return error{errc::bad_value, text};
   }
   if (report.verdict == sim::linearizable::unknown)
@@ -162,7 +156,7 @@ step_action check_progress(step_reader& r) {
     if (!calls_went_on) return no_evidence("the calls did not go on for " + period);
     if (!was_due) return no_evidence("no call was due within " + period);
     const auto text = "no call was answered within " + period;
-    w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
+    w.nodes.journal.fail({limit_us, text});
     return error{errc::bad_value, text};
   };
 }

@@ -3,7 +3,6 @@
 
 #include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/lab/record/run_record.hpp"
-#include "hanse/lab/record/trace_page.hpp"
 
 #include <algorithm>
 #include <ranges>
@@ -11,30 +10,20 @@
 namespace hanse::app {
 namespace {
 
-/// Highlights the events and calls that the judge had in its hands when it failed. Returns the time of the last one.
-std::optional<std::int64_t> highlight_judged(const nlohmann::json& verdict, const run_history& seen,
-                                             run_journal& journal) {
-  std::optional<std::int64_t> last_us;
-  const auto highlight = [&](std::int64_t at_us, const std::string& node, const std::string& key) {
-    journal.add(trace_moment{.at_us = at_us, .what = "evidence", .node = node, .key = key});
-    last_us = std::max(last_us.value_or(at_us), at_us);
-  };
+/// Blames the events and calls that the judge had in its hands when it failed. The picture ends at the last one.
+sim::blame blame_of_judge(const nlohmann::json& verdict, const run_history& seen, run_journal& journal) {
+  sim::blame why{0, verdict.value("failed", ""), verdict.value("traceback", "")};
   for (const auto index : verdict.at("events").get<std::vector<std::size_t>>()) {
-    const auto& event = seen.events.at(index);
-    const auto earlier = std::ranges::count_if(
-        std::views::take(seen.events, static_cast<std::ptrdiff_t>(index)), [&](const reported_event& e) {
-          return e.at_us == event.at_us && e.node == event.node && e.name == event.name;
-        });
-    highlight(event.at_us, event.node, event_key(event.name, static_cast<std::size_t>(earlier)));
+    why.events.push_back(index + 1);
+    why.at_us = std::max(why.at_us, seen.events.at(index).at_us);
   }
   for (const auto index : verdict.at("calls").get<std::vector<std::size_t>>()) {
     const auto call = nlohmann::json::parse(seen.call_lines.at(index));
-    const auto node = endpoint::parse(call.at("from")).node;
-    const auto at_us = call.at("at_us").get<std::int64_t>();
-    highlight(at_us, node, call_key(index));
-    highlight(at_us + call.at("took_us").get<std::int64_t>(), node, call_key(index));
+    why.calls.push_back(journal.picture ? journal.calls_of_lines[index] : 0);
+    why.at_us = std::max(why.at_us, call.at("at_us").get<std::int64_t>() + call.at("took_us").get<std::int64_t>());
   }
-  return last_us;
+  if (why.events.empty() && why.calls.empty()) why.at_us = journal.now_us();
+  return why;
 }
 
 step_action check_python(step_reader& r) {
@@ -59,9 +48,7 @@ step_action check_python(step_reader& r) {
     if (verdict.contains("skipped")) return no_evidence(verdict.value("skipped", ""));
     if (verdict.contains("failed")) {
       const auto text = verdict.value("failed", ""), traceback = verdict.value("traceback", "");
-      const auto at_us = highlight_judged(verdict, seen, journal).value_or(journal.now_us());
-      journal.add(
-          trace_moment{.at_us = at_us, .what = "violation", .node = "", .text = text, .explanation = traceback});
+      journal.fail(blame_of_judge(verdict, seen, journal));
       const auto code = verdict.value("is_assertion", false) ? errc::bad_value : errc::internal;
       return failed_at(verdict.value("place", ""), {code, traceback.empty() ? text : text + '\n' + traceback});
     }

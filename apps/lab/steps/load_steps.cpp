@@ -3,7 +3,6 @@
 
 #include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/lab/record/history_check.hpp"
-#include "hanse/lab/record/trace_page.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -67,6 +66,7 @@ struct call_attempt {
   std::string to;
   control_result reply = json{}; ///< null while the call is under way
   const char* outcome = "unknown";
+  sim::moment_number moment = 0; ///< in the picture
 
   /// Returns the attempt as a line of a history.
   json line(const json& body) const {
@@ -101,10 +101,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     kept["exact_reply"] = exact_reply;
     line_number = journal.keep_call_line(to_line(kept), line_number);
   };
-  const auto draw = [&](const char* what, const std::string& node, std::string text) {
-    journal.add(
-        trace_moment{journal.now_us(), what, node, std::move(text), "", line_number ? call_key(*line_number) : ""});
-  };
+  const bool is_shown = journal.is_traced || journal.picture;
   const auto send = [&]() -> control_result {
     HANSE_TRY(const auto from, w.nodes.choose(caller, w.scope));
     HANSE_TRY(const auto to, plan.to.choose(from, w));
@@ -122,7 +119,8 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     }
     is_sent = true;
     keep_line();
-    if (journal.is_traced) draw("call", from.node, "call " + to_line(body));
+    if (is_shown) made.moment = journal.show_call(from.node, "call " + to_line(body));
+    if (journal.picture && line_number) journal.calls_of_lines[*line_number] = made.moment;
     return call(w, from, identity, plan.protocol, body, plan.reliable, plan.any_security,
                 keeps_line ? &exact_reply : nullptr, plan.hedged);
   };
@@ -133,12 +131,14 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     reply = error{errc::in_doubt, to_string(reply.error()) + "; it may have been handled"};
   made.took_us = journal.stamp_outcome() - made.at_us;
   made.outcome = reply ? "ok" : !is_sent || plan.had_no_effect(reply.error()) ? "failed" : "unknown";
-  if (journal.is_traced && is_sent)
-    draw("answer", made.from.node, to_line(body) + " = " + (reply ? to_line(*reply) : to_string(reply.error())));
+  if (is_shown && is_sent)
+    journal.show_answer(made.moment, made.from.node,
+                        to_line(body) + " = " + (reply ? to_line(*reply) : to_string(reply.error())));
   if (!is_at_faulty) { // otherwise, its outcome stays unknown
     if (number) {
       auto ended = *call_of_line(made.line(body));
       ended.is_wrong = is_wrong(reply, expect);
+      ended.moment = made.moment;
       journal.call_ends(plan.protocol, *number, std::move(ended));
     }
     keep_line();
@@ -152,6 +152,14 @@ json read_expected_reply(step_reader& r) {
   if (expect && expect->is_null())
     r.names.notes.insert(R"("expect": null has no effect: it accepts any answer; an answer without a value is [])");
   return expect ? *expect : json{};
+}
+
+expected<unit> judge_reply(const control_result& reply, const json& expect, const std::string& expect_error) {
+  if (!reply) return to_string(reply.code()) == expect_error ? ok() : reply.error();
+  if (!expect_error.empty()) return error{errc::bad_value, "expected the error " + expect_error + ", got an answer"};
+  if (is_wrong(reply, expect))
+    return error{errc::bad_value, "expected " + compact(expect) + ", got " + compact(*reply)};
+  return ok();
 }
 
 /// Calls an engine one or more times and compares each reply with the expected one.
@@ -174,16 +182,12 @@ step_action call_step(step_reader& r) {
       const auto made = attempt_call(plan, from, filled_body, filled_expect, steady_now(), w);
       const auto& reply = made.reply;
       what = made.from.text() + " -> " + made.to + ": ";
-      if (!expect_error.empty()) {
-        if (reply) return error{errc::bad_value, "expected the error " + expect_error + ", got an answer"};
-        if (to_string(reply.code()) != expect_error) return reply.error();
-        what += "refused: " + expect_error;
-      } else {
-        if (!reply) return reply.error();
-        if (is_wrong(reply, filled_expect))
-          return error{errc::bad_value, "expected " + compact(filled_expect) + ", got " + compact(*reply)};
-        what += compact(*reply);
+      if (const auto fine = judge_reply(reply, filled_expect, expect_error); !fine) {
+        w.nodes.journal.fail(
+            {.at_us = w.nodes.journal.now_us(), .text = what + to_string(fine.error()), .calls = {made.moment}});
+        return fine.error();
       }
+      what += reply ? compact(*reply) : "refused: " + expect_error;
     }
     return step_outcome{count, what};
   };
@@ -201,6 +205,7 @@ struct load_tally {
   std::uint64_t wrong = 0;  ///< of the failed calls, those with another answer than expected
   errc misfit = errc::none; ///< an error which says that a call does not fit its engine
   std::string problem;      ///< of the first wrong answer, or else of the first failure
+  sim::blame blamed;        ///< that call
 };
 
 constexpr std::pair<const char*, double> load_percentiles[] = {
@@ -229,11 +234,12 @@ struct load_plan : call_plan {
 
 /// Makes one attempt of a load's call, which is written to the open file `history` unless that is none.
 control_result attempt_in_load(const load_plan& plan, const endpoint& from, const json& body, const json& expect,
-                               steady_time due, const unique_fd& history, step_work& w) {
+                               steady_time due, const unique_fd& history, step_work& w, sim::moment_number& moment) {
   HANSE_TRY(const auto filled, w.nodes.fill(body, w.scope));
   step_scope scope{std::min(w.scope.deadline, steady_now() + plan.call_timeout), w.scope.abort};
   step_work alone{w.nodes, scope};
   auto made = attempt_call(plan, from, filled, expect, due, alone);
+  moment = made.moment;
   for (const auto& node : scope.involved()) w.scope.involve(node);
   if (history) HANSE_CHECK(write_all(history.get(), as_byte_view(to_line(made.line(filled)) + "\n"), plan.history));
   return std::move(made.reply);
@@ -308,6 +314,7 @@ public:
     const auto seconds = std::max(1e-6, std::chrono::duration<double>(end - begin_).count());
     auto verdict = judge_load(plan_, tally_, seconds);
     if (verdict) note_tolerated(plan_, tally_, w_.nodes.journal);
+    if (tally_.failed > plan_.failed_max || tally_.wrong > plan_.wrong_max) w_.nodes.journal.fail(tally_.blamed);
     return verdict;
   }
 
@@ -365,8 +372,9 @@ private:
   void make_call(const endpoint& from, steady_time due) {
     auto& journal = w_.nodes.journal;
     const auto& body = plan_.bodies[w_.nodes.random_below(plan_.bodies.size())];
+    sim::moment_number moment = 0;
     const auto attempt = [&] {
-      return without_exceptions([&] { return attempt_in_load(plan_, from, body, expect_, due, history_, w_); });
+      return without_exceptions([&] { return attempt_in_load(plan_, from, body, expect_, due, history_, w_, moment); });
     };
     auto reply = attempt();
     std::uint32_t repeated = 0;
@@ -380,10 +388,10 @@ private:
       return tally_.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
     ++tally_.failed;
     if (!reply && is_misfit(reply.code())) tally_.misfit = reply.code();
-    if (reply && ++tally_.wrong == 1)
-      tally_.problem = from.text() + ": another answer than expected: " + compact(*reply);
-    else if (tally_.failed == 1)
-      tally_.problem = from.text() + ": " + to_string(reply.error());
+    if (reply ? ++tally_.wrong > 1 : tally_.failed > 1) return;
+    tally_.problem =
+        from.text() + ": " + (reply ? "another answer than expected: " + compact(*reply) : to_string(reply.error()));
+    tally_.blamed = {.at_us = journal.now_us(), .text = tally_.problem, .calls = {moment}};
   }
 
   const load_plan& plan_;
@@ -443,7 +451,9 @@ step_action load_step(step_reader& r) {
   plan.retries = r.in.count("retries", 0, 100, 0);
   plan.call_timeout = milliseconds{r.in.number("call_timeout_ms", 1, 86'400'000, 30'000)};
   plan.history = r.in.text("history");
-  if (!r.in.has("timeout_s")) r.step.timeout += std::chrono::seconds{plan.seconds};
+  if (!r.in.has("timeout_s")) // the last call gets all its time, too
+    r.step.timeout =
+        std::chrono::seconds{plan.seconds} + std::max(r.step.timeout, plan.call_timeout * (1 + plan.retries));
   return [plan](step_work& w) { return run_load(plan, w); };
 }
 

@@ -4,7 +4,7 @@
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/topics.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
-#include "hanse/lab/workload/internal/bodies.hpp"
+#include "hanse/lab/world/internal/bodies.hpp"
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"

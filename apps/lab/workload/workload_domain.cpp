@@ -1,8 +1,8 @@
 // See internal/workload_node.hpp. This file is the node's operator in the domain, who repeats what has failed, and its
 // subscriber in topics.
-#include "hanse/lab/workload/internal/bodies.hpp"
 #include "hanse/lab/workload/internal/liar.hpp"
 #include "hanse/lab/workload/internal/workload_node.hpp"
+#include "hanse/lab/world/internal/bodies.hpp"
 
 namespace hanse::sim {
 

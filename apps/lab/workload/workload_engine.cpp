@@ -3,8 +3,8 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/hanse.hpp"
-#include "hanse/lab/workload/internal/bodies.hpp"
 #include "hanse/lab/workload/internal/workload_host.hpp"
+#include "hanse/lab/world/internal/bodies.hpp"
 
 #include <caf/typed_response_promise.hpp>
 

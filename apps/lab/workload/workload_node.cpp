@@ -2,9 +2,9 @@
 #include "hanse/lab/workload/internal/workload_node.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/lab/workload/internal/bodies.hpp"
 #include "hanse/lab/workload/internal/idle_engines.hpp"
 #include "hanse/lab/workload/internal/liar.hpp"
+#include "hanse/lab/world/internal/bodies.hpp"
 
 namespace hanse::sim {
 

@@ -8,6 +8,8 @@
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/router/internal/engine_ends.hpp"
+#include "hanse/lab/replicas/faulty_replicas.hpp"
+#include "hanse/lab/world/recorder/picture_recorder.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/transport/router/watch_table.hpp"
 
@@ -60,7 +62,9 @@ private:
       if (const auto known = network_.addresses_.find(content.get_as<identity>(1)); known != network_.addresses_.end())
         known->second.watchers.erase(at->number);
     } else if (content.match_elements<std::vector<post>>()) {
-      for (auto& p : content.get_mutable_as<std::vector<post>>(0)) network_.send(*at, std::move(p));
+      network_.take_posts(*at, std::move(content.get_mutable_as<std::vector<post>>(0)));
+    } else if (content.match_elements<std::vector<handled>>()) {
+      for (const auto& result : content.get_as<std::vector<handled>>(0)) at->core->posts->add(result, nullptr);
     } else if (content.match_elements<add_engine_atom, engine_entry>()) {
       network_.add_engine(*at, std::move(content.get_mutable_as<engine_entry>(1)));
     } else if (content.match_elements<add_service_atom, std::string, caf::strong_actor_ptr>() &&
@@ -125,7 +129,7 @@ void direct_network::later(time_ms delay_ms, std::function<void()> action) {
 
 void direct_network::take_queue(station& from) {
   const auto results = from.core->posts->take_results(); // first, so that no result overtakes its answer
-  for (auto& p : from.core->posts->take()) send(from, std::move(p));
+  take_posts(from, from.core->posts->take());
   for (const auto& [delivery, result] : results) {
     const auto call = from.open.find(delivery.seq);
     if (call == from.open.end() || (call->second.wants_answer && result == errc::none)) continue;
@@ -137,6 +141,15 @@ void direct_network::take_queue(station& from) {
                                         : failure_of(delivery.destination, request, fault_of(result));
     send_outcome(from, delivery.seq, std::move(outcome.message));
   }
+}
+
+void direct_network::take_posts(station& from, std::vector<post> posts) {
+  const auto engine_of = [&from](const identity& id) {
+    const auto found = from.hosted.find(id);
+    return found == from.hosted.end() || id == from.id ? nullptr : &found->second;
+  };
+  world_.faulty().intercept(from.name, engine_of, posts);
+  for (auto& p : posts) send(from, std::move(p));
 }
 
 void direct_network::send(station& from, post&& p) {
@@ -177,11 +190,15 @@ void direct_network::send_outcome(station& from, message_id call, envelope outco
 }
 
 void direct_network::add_engine(station& at, engine_entry e) {
+  auto& hosted = at.hosted[e.id];
+  hosted.key = e.key;
+  hosted.gateway = e.gateway;
+  if (auto* recorder = world_.recorder()) recorder->name_engine(e.id, e.name);
+  if (world_.faulty().is_twin(at.name)) return; // it hears and sends through its node
   auto& place = addresses_[e.id];
   place.at = &at;
   place.gateway = e.gateway.as<caf::strong_actor_ptr>();
   place.protocols = std::move(e.protocols);
-  at.hosted.push_back(e.id);
   if (!e.engine) return;
   place.hosting = std::make_shared<unit>();
   const std::weak_ptr<void> hosting = place.hosting;
@@ -200,7 +217,7 @@ void direct_network::remove_engine(const identity& engine, const caf::error& rea
   auto& place = addresses_.at(engine);
   auto& at = *place.at;
   place.hosting = nullptr;
-  std::erase(at.hosted, engine);
+  at.hosted.erase(engine);
   enqueue_at(std::exchange(place.gateway, nullptr), stop_atom_v, caf::error{});
   const auto end = std::make_shared<const engine_gone>(
       engine_gone{engine, {errc::engine_down, "the engine has ended"}, hanse::internal::encode_error(reason)});
@@ -230,11 +247,13 @@ void direct_network::go_down(station& at) {
     const error why{who.is_reliable ? errc::in_doubt : errc::timed_out, "the receiver's node has ended"};
     answer_later(std::move(who), at_ms, why);
   }
-  for (const auto& id : std::exchange(at.hosted, {})) {
+  for (const auto& [id, engine] : std::exchange(at.hosted, {})) {
+    enqueue_at(engine.gateway.as<caf::strong_actor_ptr>(), stop_atom_v, caf::error{});
+    if (world_.faulty().is_twin(at.name)) continue;
     auto& place = addresses_.at(id);
+    place.gateway = nullptr;
     place.hosting = nullptr;
     for (const auto watcher : std::exchange(place.watchers, {})) at.untold.emplace_back(watcher, id);
-    enqueue_at(std::exchange(place.gateway, nullptr), stop_atom_v, caf::error{});
   }
   if (!at.untold.empty())
     later(down_after_ms, [this, &at, incarnation = at.incarnation] {
@@ -319,7 +338,9 @@ std::optional<time_ms> direct_network::try_first(path& p) {
 
 void direct_network::show(sighting::kind what, const station& at, const station& peer, const flight& f) const {
   const bool is_acknowledgement = !f.to && !f.of.wants_answer;
-  if (observer && &at != &peer && !is_acknowledgement) observer({what, at.name, peer.name, f.message});
+  if (!shows_messages || &at == &peer || is_acknowledgement) return;
+  for (const auto& one : singles_of(opened_burst{f.message, f.count}))
+    world_.show({what, at.name, peer.name, one.message});
 }
 
 // --- to a node ---
@@ -351,7 +372,7 @@ void direct_network::deliver(station& from, station& to, flight& f) {
   else if (m.protocol.name != actors_protocol().name && std::ranges::count(place.protocols, m.protocol) == 0)
     if (const auto spoken = negotiate(place.protocols, m.protocol); !spoken) why = spoken.error();
   if (why.code != errc::none) {
-    if (observer) observer({sighting::kind::refused, to.name, {}, m, why.code});
+    if (shows_messages) world_.show({sighting::kind::refused, to.name, {}, m, why.code});
     if (!is_awaited) return;
     m.kind = message_kind::ask; // so that a reliable one-way message can have a fault, too
     return send_outcome(to, m.id, refusal_of(m.destination, m, why).message);
@@ -366,10 +387,12 @@ void direct_network::deliver(station& from, station& to, flight& f) {
     in.delivery = stream_ref{m.source, m.destination, 1, m.id};
   }
   in.message = std::move(m);
-  auto* gateway = hanse::internal::engine_gateway::of(place.gateway);
-  if (gateway == nullptr) return enqueue_at(place.gateway, list_of_one(std::move(in)));
   arriving_.push_back(std::move(in));
-  gateway->receive(arriving_, nullptr);
+  world_.faulty().intercept(to.name, arriving_);
+  if (auto* gateway = hanse::internal::engine_gateway::of(place.gateway))
+    gateway->receive(arriving_, nullptr);
+  else
+    enqueue_at(place.gateway, std::move(arriving_));
   arriving_.clear();
 }
 

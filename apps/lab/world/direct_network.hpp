@@ -1,4 +1,4 @@
-// Carries messages between bare nodes: nodes that have engines and handles, but no router, links or disk.
+// Carries messages between bare nodes: nodes that have engines, handles and a disk, but no router and no links.
 //
 // A bare node encodes, admits and decodes its messages as a whole one does. Only the way between the two ends is
 // different. A stand-in takes the router's place, and gives each post to this class, which hands it to the receiver's
@@ -38,8 +38,8 @@ public:
   /// Returns the stand-in for the router of a node that starts; see node_tuning::stand_in_router.
   caf::strong_actor_ptr attach(const std::string& node, node_core& core);
 
-  std::function<void(const post&)> on_send;      ///< sees each message that leaves its node, if it is set
-  std::function<void(const sighting&)> observer; ///< as in world::observe
+  bool shows_messages = false;              ///< to world::show
+  std::function<void(const post&)> on_send; ///< sees each message that leaves its node, if it is set
 
 private:
   class stand_in;
@@ -71,8 +71,8 @@ private:
     identity id = {};
     node_core* core = nullptr; ///< null while the node is down
     stand_in* router = nullptr;
-    std::vector<identity> hosted = {};
-    std::map<message_id, caller> open = {}; ///< the calls that its gateways have
+    std::map<identity, engine_entry> hosted = {}; ///< with only their gateways and keys
+    std::map<message_id, caller> open = {};       ///< the calls that its gateways have
     /// Who has watched what here before the node's last end, and has not been told yet.
     std::vector<std::pair<std::uint32_t, identity>> untold = {};
   };
@@ -102,6 +102,7 @@ private:
 
   // --- from a node ---
   void take_queue(station& from);
+  void take_posts(station& from, std::vector<post> posts);
   void send(station& from, post&& p);
   void send_outcome(station& from, message_id call, envelope outcome);
   void add_engine(station& at, engine_entry e);

@@ -1,9 +1,12 @@
 #include "hanse/lab/world/faults.hpp"
 
+#include "hanse/lab/faults/asynchrony_faults.hpp"
 #include "hanse/lab/faults/crash_faults.hpp"
 #include "hanse/lab/faults/path_faults.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
+#include "hanse/lab/search/explorer.hpp"
 #include "hanse/lab/search/random_faults.hpp"
+#include "hanse/lab/world/recorder/picture_recorder.hpp"
 #include "hanse/lab/world/world_stage.hpp"
 
 #include <algorithm>
@@ -25,7 +28,26 @@ bool is_kept(world& w, const sim::scenario& s, const sim::action& fault) {
   return w.number_fault(line.substr(line.find(' ') + 1) + " at " + std::to_string(fault.at) + " ms");
 }
 
-void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan) {
+/// Lets the picture of a failure show the faults of a stage.
+void draw_faults(world& w, const sim::scenario& s, world_stage& stage) {
+  const auto draw = [&w](std::string_view kind, std::string place, const std::string& text, bool begins) {
+    if (auto* recorder = w.recorder())
+      recorder->picture.add({.kind = begins ? sim::moment_kind::fault : sim::moment_kind::recovery,
+                             .node = std::move(place),
+                             .text = begins ? text : "end of " + std::string{kind},
+                             .label = std::string{kind}});
+  };
+  stage.on_node_fault = [draw, &s](std::string_view kind, std::uint32_t node, bool begins) {
+    draw(kind, sim::node_name(s, node), std::string{kind}, begins);
+  };
+  stage.on_fault = [draw, &s](const sim::action& fault, bool begins) {
+    const auto line = describe(fault, s);
+    draw(fault.name(), '#' + line, line.substr(line.find(' ') + 1), begins);
+  };
+}
+
+/// `deeds` gets single faults that repeat what an adversary has done, also if the test fails meanwhile.
+void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan, std::vector<sim::action>* deeds = nullptr) {
   s.faults = plan.event_rules;
   std::vector<sim::action> kept;
   for (const auto& fault : plan.schedule)
@@ -33,6 +55,7 @@ void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan) {
   w.faulty().prepare(w.node_names(), kept);
   for (const auto& name : w.node_names()) w.start_twin(name);
   world_stage stage{w, w.node_names()};
+  draw_faults(w, s, stage);
   stage.run(s, w.random().below(UINT32_MAX), std::move(kept), [&](const sim::action& fault, bool is_caused) {
     if (is_caused && !is_kept(w, s, fault)) return;
     w.note("fault " + describe(fault, s));
@@ -40,6 +63,10 @@ void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan) {
       return stage.runner.reboot(fault.node(), fault.length());
     stage.runner.strike(fault);
   });
+  const auto keep_deeds = [&](void*) {
+    if (deeds) *deeds = stage.adversary_deeds();
+  };
+  const std::unique_ptr<void, decltype(keep_deeds)> at_end{&stage, keep_deeds};
   w.run_for(s.duration_ms);
   stage.runner.heal();
 }
@@ -70,6 +97,7 @@ void world::run_with(const faults& f, time_ms duration) {
   }
   std::ranges::stable_sort(schedule, {}, &sim::action::at);
   world_stage stage{*this, node_names()};
+  draw_faults(*this, s, stage);
   stage.loses_messages = false; // tests rely on that
   stage.run(s, 0, std::move(schedule), [&](const sim::action& fault, bool) {
     const auto* partition = fault.as<sim::partition_fault>();
@@ -102,12 +130,26 @@ void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_m
                   "an engine reports the event \"" + event + "\", which a fault follows");
 }
 
+/// Draws the faults of a run as the search does, and replaces their adversary if the search asks for that.
+class planned_faults {
+public:
+  static void run(world& w, sim::scenario s) {
+    sim::search_setup known{.has_engine_messages = true};
+    for (const auto& event : w.events()) ++known.events[event.name];
+    const auto seed = 1 + w.random().below(UINT32_MAX);
+    auto plan = sim::explorer{s, seed - 1, std::move(known)}.fresh_faults(seed);
+    if (w.deeds_.size() < w.scripts_.size()) {
+      std::erase_if(plan.schedule, std::mem_fn(&sim::action::is<sim::adversary_fault>));
+      plan.schedule.append_range(w.scripts_[w.deeds_.size()]);
+      std::ranges::stable_sort(plan.schedule, {}, &sim::action::at);
+    }
+    run_plan(w, std::move(s), plan, &w.deeds_.emplace_back());
+  }
+};
+
 void run_with_random_faults(world& w, time_ms duration) {
-  const auto s = scenario_of(w, duration);
-  w.expect(duration > 0 && !s.groups.empty(), "faults can happen: they need time and nodes");
-  sim::counts events;
-  for (const auto& event : w.events()) ++events[event.name];
-  run_plan(w, s, sim::plan_random_faults(s, w.random().below(UINT32_MAX), events));
+  w.expect(duration > 0 && !w.node_names().empty(), "faults can happen: they need time and nodes");
+  planned_faults::run(w, scenario_of(w, duration));
 }
 
 } // namespace hanse::test

@@ -11,8 +11,9 @@ namespace hanse::test {
 /// rule is wrong, or needs an event or a round that no engine has in any seed.
 void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_ms duration);
 
-/// The same with faults that the seed chooses, as `hanse sim search` does. Some of them follow the events that the
-/// engines have reported so far, so let the engines work for a while first.
+/// The same with faults that the seed chooses, as `hanse sim search` does: an adversary, a storm, or a few at random
+/// times. Some of them follow the events that the engines have reported so far, so let the engines work for a while
+/// first.
 void run_with_random_faults(world& w, time_ms duration);
 
 } // namespace hanse::test

@@ -15,7 +15,7 @@ std::vector<engine_report> events_to_judge(world& w, const std::string& event) {
 void expect_none(world& w, const expected<std::optional<sim::contradicting_report>>& found, const std::string& what) {
   if (!found) throw failure{found.error().detail};
   if (*found) w.note((*found)->text);
-  w.expect(!*found, what);
+  if (*found) w.expect(false, what, (*found)->reports);
 }
 
 } // namespace

@@ -4,9 +4,11 @@
 #include "hanse/lab/plan/counts.hpp"
 #include "hanse/lab/search/shrink.hpp"
 #include "hanse/lab/world/internal/spare_process.hpp"
+#include "hanse/lab/world/recorder/picture_recorder.hpp"
 
 #include <algorithm>
 #include <cstdlib>
+#include <fstream>
 #include <iostream>
 #include <numeric>
 #include <sstream>
@@ -16,27 +18,30 @@ namespace hanse::test {
 
 namespace {
 
-constexpr std::size_t shorter_runs_max = 100;
+constexpr std::size_t shorter_runs_max = 300;
 constexpr std::chrono::seconds progress_every{10};
 constexpr std::chrono::seconds repetition_grace{60}; ///< beside twice the time of the whole search
 
-/// A run as HANSE_SEED names it: "17", or "17:2,5" for only the faults 2 and 5.
+/// A run as HANSE_SEED names it: "17", or "17:2,5" for only the faults 2 and 5. With "17+2,5", these count after
+/// single faults have replaced the adversary of that seed.
 struct named_run {
   explicit named_run(const std::string& text) {
     std::istringstream in{text};
     char separator = 0;
     in >> seed;
     if (in >> separator) kept.emplace();
+    is_scripted = separator == '+';
     for (std::size_t number = 0; in >> number; in >> separator) kept->insert(number);
   }
 
   std::uint64_t seed = 0;
   kept_faults kept;
+  bool is_scripted = false;
 };
 
 std::string name_of_run(const finding& f) {
-  auto name = std::to_string(f.seed) + ':';
-  for (const auto number : f.faults) name += (name.ends_with(':') ? "" : ",") + std::to_string(number);
+  auto name = std::to_string(f.seed) + (f.is_scripted ? '+' : ':');
+  for (const auto number : f.faults) name += (number == *f.faults.begin() ? "" : ",") + std::to_string(number);
   return name;
 }
 
@@ -69,10 +74,12 @@ public:
   }
 
   /// Runs the test with one seed, and returns its failure, if any.
-  std::optional<finding> run_once(std::uint64_t seed, const kept_faults& kept) {
+  std::optional<finding> run_once(std::uint64_t seed, const kept_faults& kept, sim::run_picture* picture = nullptr) {
     world w{seed, path_};
     w.kept_faults_ = kept;
     w.search_ = this;
+    w.scripts_ = scripts_;
+    if (picture) w.begin_picture();
     finding f{seed, {}, {}, {}, {}};
     try {
       test_(w);
@@ -87,12 +94,34 @@ public:
         f.in_words.push_back(w.faults_[number - 1]);
       }
     f.trace = w.trace();
+    f.is_scripted = !scripts_.empty();
+    deeds_ = std::move(w.deeds_);
+    if (picture) {
+      w.recorder()->picture.fail({w.recorder()->picture.now_us(), f.what});
+      *picture = w.end_picture();
+    }
     return f;
+  }
+
+  /// Lets single faults replace the adversaries of the last failure, if it stays the same then.
+  void replace_adversaries(finding& found) {
+    if (std::ranges::all_of(deeds_, &std::vector<sim::action>::empty)) return;
+    scripts_ = deeds_;
+    if (auto again = run_once(found.seed, {}); again && again->what == found.what)
+      found = *std::move(again);
+    else
+      scripts_.clear();
+  }
+
+  /// Returns the failure of a run that HANSE_SEED names, if it has one.
+  std::optional<finding> repeat(const named_run& named, sim::run_picture* picture = nullptr) {
+    if (named.is_scripted && run_once(named.seed, {})) scripts_ = deeds_;
+    return run_once(named.seed, named.kept, picture);
   }
 
   /// Makes a run that has failed with `what` again. Returns how it ends instead, or "" if it fails in the same way.
   std::string other_ending(const named_run& run, const std::string& what) {
-    if (const auto again = run_once(run.seed, run.kept)) return again->what == what ? "" : "fails with: " + again->what;
+    if (const auto again = repeat(run)) return again->what == what ? "" : "fails with: " + again->what;
     const auto claim = has_held_.find(what);
     return claim != has_held_.end() && !claim->second ? "" : "passes";
   }
@@ -108,6 +137,7 @@ private:
   const sim_path path_;
   std::map<std::string, bool> has_held_;
   bool has_run_all_ = false;
+  std::vector<std::vector<sim::action>> scripts_, deeds_; ///< as in a world; the deeds are those of the last failure
 };
 
 void world::sometimes(bool holds, const std::string& what) {
@@ -119,6 +149,7 @@ std::optional<finding> find_failure(const std::function<void(world&)>& test, con
   seed_runs runs{test, options.path};
   auto found = runs.run(options.first, options.seeds, {});
   if (!found) return found;
+  runs.replace_adversaries(*found);
   const auto first_failing = [&](const std::vector<sim::part_numbers>& one) -> std::optional<std::size_t> {
     std::set<std::size_t> kept;
     for (const auto part : one.front()) kept.insert(part + 1); // the numbers of faults begin with 1
@@ -132,6 +163,21 @@ std::optional<finding> find_failure(const std::function<void(world&)>& test, con
   sim::shrink_trials<sim::part_numbers> trials{first_failing, shorter_runs_max};
   sim::needed_parts(all.size(), {all}, trials);
   return found;
+}
+
+/// Repeats a failure, prints its story, and writes its picture.
+static void explain(const std::function<void(world&)>& test, const search_options& options, const finding& found) {
+  sim::run_picture picture;
+  const auto again = seed_runs{test, options.path}.repeat(named_run{name_of_run(found)}, &picture);
+  if (!again || again->what != found.what) return; // such as a `sometimes`, which no single run fails
+  const auto story = picture.story();
+  if (story.empty()) return; // no engine has done anything
+  std::cout << "These are its nearest causes, and ! marks what the check blames:\n";
+  for (const auto& line : story) std::cout << line << '\n';
+  const auto file = "sim-failure-" + std::to_string(found.seed) + ".html";
+  std::ofstream out{file, std::ios::binary};
+  out << picture.page("seed " + std::to_string(found.seed)) << std::flush;
+  std::cout << (out ? "see it in " : "cannot write its picture to ") << file << '\n';
 }
 
 int search(const std::function<void(world&)>& test, const search_options& options) {
@@ -158,7 +204,8 @@ int search(const std::function<void(world&)>& test, const search_options& option
   std::string other_ending;
   if (const auto* replay = std::getenv("HANSE_SEED")) {
     const named_run run{replay};
-    found = seed_runs{test, options.path}.run(run.seed, 1, run.kept);
+    seed_runs runs{test, options.path};
+    found = run.is_scripted ? runs.repeat(run) : runs.run(run.seed, 1, run.kept);
     if (found)
       for (const auto& line : found->trace) std::cerr << line << '\n';
   } else {
@@ -184,6 +231,7 @@ int search(const std::function<void(world&)>& test, const search_options& option
   }
   std::cout << "does not hold: " << found->what << '\n';
   for (const auto& fault : found->in_words) std::cout << "  " << fault << '\n';
+  if (other_ending.empty()) explain(test, options, *found);
   if (!other_ending.empty())
     std::cout << "This failure does not repeat: by itself, its run " << other_ending
               << ".\nLook for static variables, which keep their values from one seed to the next, and for time or "

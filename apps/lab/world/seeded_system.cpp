@@ -1,8 +1,8 @@
 #include "hanse/lab/world/seeded_system.hpp"
 
 #include "hanse/actors/base/caf_compat.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/caf_private/internal/stepped_system.hpp"
-#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/node.hpp"
 
 #include <caf/system_messages.hpp>
@@ -49,6 +49,33 @@ public:
     if (due_us != UINT64_MAX) due.emplace(due_us, in_use);
   }
 
+  /// Runs the first job, and puts each timer that it sets between two marks. These make the job the cause of what the
+  /// timer sends.
+  void run_and_mark_timers(internal::engine_watcher& watcher) {
+    std::vector<const void*> before;
+    for (const auto& timer : timers()) before.push_back(&timer);
+    run_front();
+    const auto mark = [this](auto place, auto time, internal::engine_watcher::cause_number cause, bool is_firing) {
+      typename std::remove_reference_t<decltype(timers())>::mapped_type action{};
+      internal::action_of(action) = caf::make_action([cause, is_firing] {
+        if (auto* present = internal::engine_watcher::current) {
+          present->present_cause = cause;
+          present->is_timer_firing = is_firing;
+        }
+      });
+      return timers().emplace_hint(place, time, std::move(action));
+    };
+    auto known = before.begin();
+    for (auto timer = timers().begin(); timer != timers().end(); ++timer) {
+      if (known != before.end() && *known == &*timer) {
+        ++known;
+        continue;
+      }
+      mark(timer, timer->first, watcher.present_cause, true);
+      timer = mark(std::next(timer), timer->first, 0, false);
+    }
+  }
+
   const caf::actor_clock::time_point start = time();
   std::deque<machine> machines = std::deque<machine>(1, machine{{}, UINT64_MAX}); ///< one for each clock
   std::size_t in_use = 0;
@@ -90,11 +117,16 @@ bool seeded_system::is_action(std::size_t job) const {
 }
 
 void seeded_system::run(std::size_t job) {
-  if (auto* watcher = internal::engine_watcher::current) // a durable engine has its own mailbox, and tells the watcher
-    if (const auto* next = internal::next_message_of(impl_->jobs[job]))
-      watcher->handles(*internal::actor_in(impl_->jobs[job]), *next);
   std::swap(impl_->jobs.front(), impl_->jobs[job]);
-  impl_->run_front();
+  auto* const watcher = internal::engine_watcher::current;
+  auto* const actor = watcher ? internal::actor_in(impl_->jobs.front()) : nullptr;
+  if (!actor) return impl_->run_front();
+  watcher->present_cause = 0;
+  const bool minds_timers = watcher->runs(*actor);
+  if (const auto* next = actor->peek_at_next_mailbox_element()) // a durable engine tells the watcher itself
+    watcher->handles(*actor, *next);
+  minds_timers ? impl_->run_and_mark_timers(*watcher) : impl_->run_front();
+  watcher->present_cause = 0;
 }
 
 void seeded_system::kill(std::size_t job) {
@@ -130,6 +162,7 @@ std::uint64_t seeded_system::next_timer_us() const noexcept {
 
 void seeded_system::advance_us(std::uint64_t by) {
   time_advances.fetch_add(1, std::memory_order_relaxed);
+  if (auto* watcher = internal::engine_watcher::current) watcher->present_cause = 0;
   const auto before = impl_->in_use;
   impl_->note_first_timer();
   impl_->now_us += by;

@@ -8,6 +8,7 @@
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/world/disk.hpp"
 #include "hanse/lab/world/processor.hpp"
+#include "hanse/lab/world/recorder/picture_recorder.hpp"
 #include "hanse/lab/world/simulated_addresses.hpp"
 #include "hanse/lab/world/tiny_limits.hpp"
 #include "hanse/lab/world/wiring.hpp"
@@ -91,16 +92,24 @@ public:
   using node_observer::performs;
   void performs(const router& at, const router_effects& out) override {
     machine = &at;
+    if (world_.recorder_) world_.recorder_->performs(at, out);
     if (!shows_messages) return;
-    for (const auto& batch : out.to_links) {
-      const auto link = batch.link.as<caf::strong_actor_ptr>();
+    for (const auto& batch : out.to_links)
       for (const auto& burst : batch.messages)
         for (const auto& m : singles_of(opened_burst{burst.message, burst.count}))
-          show(sighting::kind::sent, world_.faulty_->sender_of(name_, m.message), batch.node, m.message,
-               link ? link->id() : 0);
-    }
+          show(sighting::kind::sent, world_.faulty_->sender_of(name_, m.message), batch.node, m.message);
   }
-  void intercept(const router& at, std::vector<post>& posts) override { world_.faulty_->intercept(name_, at, posts); }
+
+  void performs(const domain_node& at, const domain_effects& out) override {
+    if (world_.recorder_) world_.recorder_->performs(at, out);
+  }
+
+  void performs(const topics& at, const topics_effects& out) override {
+    if (world_.recorder_) world_.recorder_->performs(at, out);
+  }
+  void intercept(const router& at, std::vector<post>& posts) override {
+    world_.faulty_->intercept(name_, engines_at(at), posts);
+  }
   void intercept(const router&, std::vector<inbound>& messages) override {
     if (!failing.empty()) std::erase_if(messages, [this](const inbound& in) { return answer_with_error(in); });
     world_.faulty_->intercept(name_, messages);
@@ -113,11 +122,15 @@ public:
           show(sighting::kind::received, hearer, peer, m.message);
   }
   void dropped(const envelope* message, const error& why) override {
-    if (message && shows_messages) world_.observer_({sighting::kind::refused, name_, {}, *message, why.code});
+    if (message && shows_messages) world_.show({sighting::kind::refused, name_, {}, *message, why.code});
   }
-  void engine_event(const identity&, std::string_view, std::string_view event, const log_fields& fields) override {
+  void engine_event(const identity& engine, std::string_view, std::string_view event,
+                    const log_fields& fields) override {
     if (!world_.has_power(name_)) return;
-    world_.events_.push_back({world_.now_ms(), name_, std::string{event}, {fields.begin(), fields.end()}, starts - 1});
+    if (world_.recorder_) world_.recorder_->report(name_, engine, event, fields);
+    const auto number = world_.faulty_->is_twin(name_) ? 0 : ++world_.numbered_events_;
+    world_.events_.push_back(
+        {world_.now_ms(), name_, std::string{event}, {fields.begin(), fields.end()}, starts - 1, number});
     if (world_.follower_) world_.follower_(world_.events_.back());
   }
 
@@ -137,11 +150,9 @@ private:
     return true;
   }
 
-  void show(sighting::kind what, std::string_view node, const identity& peer, const envelope& message,
-            std::uint64_t link = 0) const {
+  void show(sighting::kind what, std::string_view node, const identity& peer, const envelope& message) const {
     const auto known = world_.names_.find(peer);
-    world_.observer_(
-        {what, node, known == world_.names_.end() ? std::string_view{} : known->second, message, errc::none, link});
+    world_.show({what, node, known == world_.names_.end() ? std::string_view{} : known->second, message});
   }
 
   world& world_;
@@ -177,7 +188,8 @@ world::~world() {
   faulty_ = std::make_unique<faulty_replicas>(*this);
   follower_ = {};
   invariants_.clear();
-  observer_ = [](const sighting&) {};
+  observer_ = {};
+  recorder_.reset();
   wires_->rewrite = {};
   for (auto& [name, h] : hosts_) pause(name, false);
   for (const auto& [actor, engine] : std::exchange(slow_engines_, {})) system_.put_back(busy_group + life_of(actor));
@@ -309,7 +321,8 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
     workers_ = workers;
   };
   if (!h.observer) h.observer = std::make_unique<tap>(*this, name);
-  h.observer->shows_messages = static_cast<bool>(observer_);
+  h.observer->shows_messages = observer_ || recorder_;
+  if (recorder_) recorder_->node_starts(name, *h.records);
   ++h.observer->starts;
   h.observer->machine = nullptr;
   h.observer->failing.clear();
@@ -396,6 +409,7 @@ void world::boot(const std::string& name, host& h) {
   auto o = h.options ? *h.options : node_options{};
   o.name = name;
   if (!o.key) o.key = key("node " + name);
+  if (recorder_ && !faulty_->is_twin(name)) recorder_->add_node(o.key->identity(), name, name);
   if (!o.sink) {
     o.log = log_level::debug;
     o.sink = [this, name](auto, std::string_view event, const log_fields& fields) {
@@ -574,6 +588,9 @@ void world::check_invariants() {
   for (const auto& [what, holds] : invariants_) {
     if (holds()) continue;
     broken_ = what;
+    if (recorder_)
+      recorder_->picture.fail(
+          {.at_us = recorder_->picture.now_us(), .text = what, .nodes = {std::string{running_node()}}});
     note("does not hold: " + what);
     return invariants_.clear();
   }
@@ -768,8 +785,14 @@ bool world::number_fault(const std::string& text) {
 
 // --- results ---
 
-void world::expect(bool holds, const std::string& what) {
-  if (!holds) throw failure{what};
+void world::expect(bool holds, const std::string& what, const std::vector<engine_report>& blamed) {
+  if (holds) return;
+  sim::blame why{.at_us = recorder_ ? recorder_->picture.now_us() : 0, .text = what};
+  for (const auto& event : blamed) why.events.push_back(event.number);
+  if (!blamed.empty())
+    why.at_us = static_cast<std::int64_t>(1000 * std::ranges::max(blamed, {}, &engine_report::at_ms).at_ms);
+  if (recorder_) recorder_->picture.fail(std::move(why));
+  throw failure{what};
 }
 
 void world::always(std::string what, std::function<bool()> holds) {
@@ -779,8 +802,26 @@ void world::always(std::string what, std::function<bool()> holds) {
 void world::observe(std::function<void(const sighting&)> observer) {
   observer_ = std::move(observer);
   wires_->on_loss = [this](const std::string& from, const std::string& to, byte_view payload) {
-    for (const auto& message : messages_in(payload)) observer_({sighting::kind::lost, from, to, message});
+    for (const auto& message : messages_in(payload)) show({sighting::kind::lost, from, to, message});
   };
+}
+
+void world::show(const sighting& seen) {
+  if (observer_) observer_(seen);
+  if (recorder_) recorder_->see(seen);
+}
+
+picture_recorder& world::begin_picture() {
+  observe(observer_);
+  recorder_ = std::make_unique<picture_recorder>(*this);
+  faulty_->recorder = recorder_.get();
+  return *recorder_;
+}
+
+sim::run_picture world::end_picture() {
+  recorder_->finish();
+  faulty_->recorder = nullptr;
+  return std::move(std::exchange(recorder_, nullptr)->picture);
 }
 
 std::string_view world::running_node() const noexcept {

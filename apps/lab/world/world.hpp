@@ -15,11 +15,16 @@
 #include "hanse/lab/checks/replica_checks.hpp"
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/network/sim_network.hpp"
+#include "hanse/lab/plan/action.hpp"
 #include "hanse/lab/plan/computing_costs.hpp"
 #include "hanse/lab/world/seeded_system.hpp"
 
 #include <set>
 #include <stdexcept>
+
+namespace hanse::sim {
+class run_picture;
+} // namespace hanse::sim
 
 namespace hanse::test {
 
@@ -54,8 +59,7 @@ struct sighting {
   std::string_view node; ///< where it happened; a lost message left this node
   std::string_view peer; ///< the node at the other end of the link; empty if the message was refused
   const envelope& message;
-  errc why = errc::none;  ///< if it was refused
-  std::uint64_t link = 0; ///< if it was sent: a number that no other link of the run has
+  errc why = errc::none; ///< if it was refused
 };
 
 using sim::engine_report;
@@ -69,6 +73,7 @@ inline constexpr bool is_several_results_v<std::tuple<Rs...>> = !caf::has_type_i
 class disk;
 struct node_backup;
 class faulty_replicas;
+class picture_recorder;
 class wiring;
 class seed_runs;
 using kept_faults = std::optional<std::set<std::size_t>>; ///< by number; nullopt: all
@@ -269,8 +274,9 @@ public:
 
   // --- results ---
 
-  /// Fails the test unless `holds`.
-  void expect(bool holds, const std::string& what);
+  /// Fails the test unless `holds`. The story and the picture of the failure begin at the `blamed` ones of `events`,
+  /// or else at the last step of each engine.
+  void expect(bool holds, const std::string& what, const std::vector<engine_report>& blamed = {});
 
   /// Checks an invariant whenever an actor has handled a message. It must not call the world or its nodes.
   void always(std::string what, std::function<bool()> holds);
@@ -287,6 +293,14 @@ public:
   /// Shows the messages of nodes that start from now on to `observer`. It must not call the world.
   void observe(std::function<void(const sighting&)> observer);
 
+  /// Records the causes of all that the nodes do which start from now on. `search` draws the picture of a failure so.
+  picture_recorder& begin_picture();
+  picture_recorder* recorder() noexcept { return recorder_.get(); } ///< null unless it records
+  sim::run_picture end_picture();
+
+  /// Shows a message to the observer and the recorder. It is for a network that replaces the nodes' links.
+  void show(const sighting& seen);
+
   /// These return the names of the node and the engine whose code runs now, for the report of a crash. Empty: none.
   std::string_view running_node() const noexcept;
   std::string running_engine() const;
@@ -301,6 +315,7 @@ public:
 
 private:
   friend class seed_runs;
+  friend class planned_faults;
   struct host;
   class tap;
 
@@ -356,6 +371,8 @@ private:
   std::shared_ptr<mem_network> memory_;
   std::unique_ptr<wiring> wires_;
   std::function<void(const sighting&)> observer_;
+  std::unique_ptr<picture_recorder> recorder_;
+  std::size_t numbered_events_ = 0; ///< all but those of twins
   std::vector<engine_report> events_;
   std::function<void(const engine_report&)> follower_;
   std::vector<std::pair<std::string, std::function<bool()>>> invariants_;
@@ -380,6 +397,8 @@ private:
   time_ms slept_ms_ = 0;
   bool has_own_clocks_ = false, acts_without_delay_ = false;
   kept_faults kept_faults_;
+  /// For each call of `run_with_random_faults`: single faults that replace its adversary, and those that could.
+  std::vector<std::vector<sim::action>> scripts_, deeds_;
   seed_runs* search_ = nullptr;
   std::optional<sim::computing_costs> costs_;
   bool has_strangers_ = false;
@@ -402,12 +421,14 @@ struct finding {
   std::set<std::size_t> faults;      ///< faults that the failure needs
   std::vector<std::string> in_words; ///< descriptions of these faults
   std::vector<std::string> trace;
+  bool is_scripted = false; ///< single faults have replaced an adversary
 };
 
 /// Runs a test with one seed after the other until it fails. Then leaves out the faults that the failure does not need.
 std::optional<finding> find_failure(const std::function<void(world&)>& test, const search_options& options = {});
 
-/// For `main`: prints what `find_failure` finds and how to replay it. Returns 1 after a failure. The environment
+/// For `main`: prints what `find_failure` finds, its story and how to replay it, and writes its picture to
+/// sim-failure-SEED.html. Returns 1 after a failure. The environment
 /// variable HANSE_SEED ("17", or "17:2,5" for only the faults 2 and 5) replays one run and prints its trace.
 /// If the program has registered no types, it registers those of CAF and Hanse. If a HANSE_PROTOCOL then needs others,
 /// it says so and returns 1.

@@ -147,6 +147,7 @@ private:
     internal::mutex_lock guard{mutex_};
     const auto asked = asked_.extract(a.token);
     guard.unlock();
+    if (auto* watcher = internal::engine_watcher::current; watcher && a.token != 0) watcher->gives_outcome(id_, a.id);
     answer_for_program made;
     if (a.token != 0) made.id = a.token;
     if (as_msgpack && asked && a.from && a.from != asked.mapped()) made.from = a.from;

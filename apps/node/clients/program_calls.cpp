@@ -87,6 +87,7 @@ std::vector<call_for_program> program_calls::next_line() {
         port_->calls.fail(*r, fault_of(arguments.error()), nullptr);
       continue;
     }
+    if (auto* watcher = internal::engine_watcher::current) watcher->gives(port_->key.identity(), m);
     if (std::exchange(last_caller_, m.source) != m.source || last_caller_text_.empty())
       last_caller_text_ = to_string(m.source);
     call_for_program item{.from = last_caller_text_,

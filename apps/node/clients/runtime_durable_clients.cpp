@@ -176,6 +176,7 @@ private:
       message_.room.reset();                                               // the machine has it until the turn ends
       engine_->machine()->defer([credit = std::move(message_.credit)] {}); // a stopping node waits for the commit
       const auto& m = message_.message;
+      if (auto* watcher = internal::engine_watcher::current) watcher->gives(id_, m);
       if (internal::is_object_message(m)) {
         begin_object_turn();
         continue;
@@ -393,6 +394,7 @@ private:
 
   expected<unit> perform(steps::set_timer step) {
     HANSE_CHECK(check_body(step.msgpack, body_size_max));
+    if (auto* watcher = internal::engine_watcher::current) watcher->sets_timer(id_, step.msgpack);
     return engine_->machine()->set_timer(step.name, step.delay_ms, step.msgpack);
   }
 
@@ -409,6 +411,7 @@ private:
       append(with_header, body.view());
       body = shared_bytes{std::move(with_header)};
     }
+    internal::note_sending(p.message);
     engine_->machine()->send(std::move(p));
     return ok();
   }
@@ -465,8 +468,8 @@ private:
   }
 
   expected<unit> perform(steps::event step) {
-    engine_->machine()->defer(
-        [context = port->context, name = step.name, fields = fields_of_event(step)] { context.event(name, fields); });
+    engine_->machine()->defer(internal::with_present_cause(
+        [context = port->context, name = step.name, fields = fields_of_event(step)] { context.event(name, fields); }));
     return ok();
   }
 
@@ -565,6 +568,8 @@ private:
   expected<unit> commit(steps::end_of_turn& step) {
     if (turn_ == turn::message) HANSE_CHECK(answer_caller(step));
     HANSE_CHECK(store_subscriptions());
+    if (auto* watcher = internal::engine_watcher::current)
+      if (const auto rows = engine_->machine()->rows()) watcher->commits(**rows);
     return engine_->machine()->commit();
   }
 

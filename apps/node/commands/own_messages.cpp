@@ -25,6 +25,11 @@ expected<answer> wait_for_answer_or_fault(node& n, const node_life& life, post p
   p.message.ttl_ms = ttl_of(timeout - timeout / 20);
   const auto may_be_handled = p.reliable;
   const auto deadline = steady_now() + timeout;
+  if (internal::engine_watcher::current) {
+    auto from_node = p.message;
+    if (!from_node.source) from_node.source = n.id();
+    internal::note_sending(from_node);
+  }
   auto future = n.send(std::move(p));
   const auto await = [&](steady_time by) {
     const auto is_ready = [&](milliseconds within = {}) {

@@ -55,6 +55,15 @@ class FaultyReplicas(Case):
         self.assertLessEqual({"faulty: replica1 " + words for words in told}, shown)
         self.assertTrue(any(re.match(r'vote\(vote\{round: \d+, block: "\w+"\}\)', text) for text in shown))
 
+    def test_durable_replicas_and_their_twins_need_no_whole_nodes(self):
+        votes = {"do": "check_events", "event": "voted", "by": ["node", "round"], "same": ["block"]}
+        crash = {"at_ms": 600, "do": "crash", "node": "replica2", "down_ms": 50}
+        scenario = replicas(votes, AGREEMENT, schedule=[{**SPLIT, "nodes": [], "with_twin": []}, crash], fidelity="engines")
+        faults = self.run_scenario("sim", scenario)["faults"]
+        self.assertEqual((faults["twins"] > 0, faults["crash"]), (True, 1))
+        self.env["JOLTEON_BUG"] = "two_votes"
+        self.assertIn("voted node=", self.run_scenario("sim", scenario, status=1)["said"])
+
     def test_logs_that_differ_are_found(self):
         self.refused("the logs fork at entry 1", replicas({**LOGS, "entry": ["node"]}, schedule=[SPLIT]))
 
@@ -62,7 +71,7 @@ class FaultyReplicas(Case):
         change = {"at_ms": 0, "do": "faulty", "node": "replica1", "way": "change", "until_ms": 500, "handler": "vote",
                   "round": "round", "rounds": [1, 12], "pick": 1}
         self.run_scenario("sim", replicas(AGREEMENT, schedule=[change]), "--trace", "run.html")
-        self.assertTrue(re.search(r"vote to replica\d with vote\.\w+: .{1,80} → ", Path("run.html").read_text()))
+        self.assertTrue(any(m["text"].startswith("vote(") and re.match(r"with vote\.\w+: .{1,80} → ", m.get("note", "")) for m in moments("run.html")))
 
     def test_the_same_seed_gives_the_same_misdeeds(self):
         scenario = replicas(AGREEMENT, faults=[{"do": "faulty", "from": "replica3", "ways": ["twins"], "round": "round"}])

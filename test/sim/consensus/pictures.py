@@ -21,14 +21,13 @@ def replicas(*schedule, **more):
             "signatures": "cheap", "duration_ms": 500, "steps_begin": "after_faults", "steps": [VOTES], "schedule": schedule, **more}
 
 
-def flights_in(trace, sender, text):
-    """Returns, for each copy of the messages with this text, the milliseconds after which it has arrived."""
-    moments = trace["moments"]
-    flights = {i: [] for i, m in enumerate(moments) if (m["what"], m["node"]) == ("sent", sender) and text in m["text"]}
-    for m in moments:
-        if m.get("sent_at") in flights:
-            flights[m["sent_at"]].append((m["at_us"] - moments[m["sent_at"]]["at_us"]) // 1000)
-    return list(flights.values())
+def copies_in(trace, text):
+    return [m for m in trace["moments"] if m["what"] == "sent" and not m["own"] and m["text"].startswith(text)]
+
+
+def way_back(trace, moment):
+    """Returns the kind and the node of a moment, and of its causes."""
+    return [(moment["what"], moment["node"]), *(way_back(trace, trace["moments"][moment["cause"]]) if "cause" in moment else [])]
 
 
 class Pictures(Case):
@@ -49,9 +48,10 @@ class Pictures(Case):
 
     def test_the_stores_end_with_the_picture_although_the_run_goes_on(self):
         trace = self.draw_two_votes()
-        self.assertEqual([(store["node"], store["engine"]) for store in trace["stores"]],
+        stores = [engine for engine in trace["engines"] if "values" in engine]
+        self.assertEqual(sorted((store["node"], store["name"]) for store in stores),
                          [(node, "j") for node in ("replica1", "replica1'", "replica2", "replica3", "replica4")])
-        for store in trace["stores"]:
+        for store in stores:
             commits = [m for m in trace["moments"] if m["what"] == "store" and m["node"] == store["node"]]
             written = {key: after for m in commits for key, _, after in m["changes"]}
             self.assertEqual(dict(store["values"]), {key: value for key, value in written.items() if value is not None})
@@ -96,28 +96,62 @@ class Pictures(Case):
             self.assertEqual({node.split()[0]: value for node, value in zip(head[1:], shown[1:]) if value}, rounds, detail)
         self.assertEqual(len(rounds), 5)
         self.assertEqual(steps[-1], at_end)
-        for detail, words in zip(way_back, ["voted round=", "j commits", "  gets ", " → replica"], strict=True):
+        for detail, words in zip(way_back, ["voted round=", "  gets propose(", " → replica", "a timer fires"], strict=True):
             self.assertIn(words, detail)
 
-    def test_each_copy_of_a_message_that_is_sent_again_has_its_own_arrow(self):
+    def test_each_copy_of_a_message_that_is_sent_again_leads_to_its_arrival(self):
         call = {"do": "call", "from": "a", "to": "b/e", "protocol": "echo/1.0", "reliable": True}
         slow = {"do": "shape_link", "node": "b", "latency_ms": 1500}
         self.run_scenario("sim", {"nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}], "steps": [
             {"do": "add"}, {**call, "body": ["quick"]}, slow, {**call, "body": ["slow"]}, {"do": "wait", "duration_ms": 4000}]}, "--trace", "run.html")
-        flights = flights_in(trace_of("run.html"), "a", '"slow"')
-        self.assertGreater(len(flights), 1)
-        self.assertEqual(flights, len(flights) * [[1500]])
+        copies = [m for m in copies_in(trace_of("run.html"), "") if m["node"] == "a" and '"slow"' in m["text"]]
+        self.assertGreater(len(copies), 1)
+        (arrival,) = {m["arrives_us"] for m in copies}
+        self.assertTrue(1_500_000 <= arrival - copies[0]["at_us"] < 1_510_000, "the step may wait for a commit")
         arrows = in_browser("run.html", """
             Object.assign(document.getElementById("filter"), {value: '("slow")'}).dispatchEvent(new Event("input"));
             return all("#picture .arrow").map((arrow) => arrow.classList.contains("lost"));""")
-        self.assertEqual(arrows, len(flights) * [False])
+        self.assertEqual(arrows, len(copies) * [False])
+
+    def test_a_failure_under_loss_opens_on_its_causes_and_shows_no_delivered_message_as_lost(self):
+        load = {"do": "load", "from": ["door"], "to": "office/sum", "protocol": "counter/1.0", "body": ["count", 1], "per_second": 3,
+                "seconds": 6, "call_timeout_ms": 5000, "failed_max": 1000, "reliable": True}
+        check = {"do": "check_history", "protocol": "counter/1.0", "model": "counter", "rename": {"count": "add"}}
+        faults = [{"do": "loss", "permille": 200}, {"do": "crash", "from": "office", "at_ms": [4000], "length_ms": 200}]
+        nodes = [{"name": "office", "engines": [{"name": "sum", "type": "counter"}]}, {"name": "door", "count": 2}]
+        scenario = {"nodes": nodes, "links": [{"latency_ms": [2, 10]}], "duration_ms": 6000, "faults": faults, "steps": [load, check]}
+        said = self.run_scenario("sim", scenario, "--trace", "run.html", status=1)["said"]
+        self.assertRegex(said, r"(?s)FAULT at office: crash.*office starts again.*! door\d has the answer")
+        trace = trace_of("run.html")
+        blamed = [m for m in trace["moments"] if m.get("evidence") and m["what"] == "answer"]
+        self.assertEqual(len(blamed), trace["explanation"].count(" returned "))
+        for answer in blamed:
+            door = answer["node"]
+            self.assertEqual(way_back(trace, answer), [("answer", door), ("received", door), ("sent", "office"), ("received", "office"),
+                                                       ("sent", door), ("call", door)])
+        self.assertTrue(any("lost" in m.get("note", "") and "arrival" in m for m in copies_in(trace, "")))
+        rows, lost = in_browser("run.html", """return [says("position"), all("#picture .arrow.lost").length];""", "1400,4000")
+        causes = [m for m in trace["moments"] if m.get("is_cause")]
+        self.assertEqual(rows, f"row {len(causes)} of {len(causes)}")
+        self.assertEqual(lost, sum(m["what"] == "sent" and "arrives_us" not in m for m in causes))
+
+    def test_a_timer_leads_back_to_the_step_that_has_set_it(self):
+        silence = {"at_ms": 100, "do": "drop", "node": "replica1", "until_ms": 500}
+        self.run_scenario("sim", replicas(silence), "--trace", "run.html")
+        trace = trace_of("run.html")
+        timeout = next(m for m in copies_in(trace, "time_out(") if m["node"] == "replica2")
+        self.assertEqual(way_back(trace, timeout)[:3], [("sent", "replica2"), ("timer", "replica2"), ("received", "replica2")])
+        began_round = trace["moments"][trace["moments"][timeout["cause"]]["cause"]]
+        self.assertAlmostEqual(timeout["at_us"] - began_round["at_us"], 100_000, delta=10_000)
 
     def test_the_copies_that_a_crash_has_lost_get_no_arrival(self):
         scenario = {"nodes": [{"name": "n", "count": 3}], "duration_ms": 6000, "signatures": "cheap", "links": [{"latency_ms": 200}],
                     "workload": [{"per_minute": 600}], "faults": [{"do": "crash", "per_minute": 40, "length_ms": 300}]}
         self.run_scenario("sim", scenario, "--trace", "run.html")
-        flights = [flight for node in ("n1", "n2", "n3") for flight in flights_in(trace_of("run.html"), node, "message ")]
-        self.assertEqual({tuple(flight) for flight in flights}, {(), (200,)})
+        sent = copies_in(trace_of("run.html"), "message ")
+        self.assertEqual({m["node"] for m in sent}, {"n1", "n2", "n3"})
+        self.assertEqual({"arrives_us" in m for m in sent}, {True, False})
+        self.assertEqual(min(m["arrives_us"] - m["at_us"] for m in sent if "arrives_us" in m and "copy" not in m), 200_000)
 
     def test_the_work_of_a_scenario_is_shown_at_once_and_with_names(self):
         event = r"event 1 of @\w+ in #news "

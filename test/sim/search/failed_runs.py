@@ -168,17 +168,17 @@ class Pictures(SimCase):
         report = self.run_scenario("sim", relays("none", LOAD, check, links=[{"latency_ms": [10, 10]}]), "--trace", "run.html", status=1)
         if report["verdict"] == "could_not_run":
             self.skipTest("python3 cannot run a judge")
-        under_way = [m for m in trace_of("run.html")["moments"] if m.get("arrives_later") and not m["own"]]
+        under_way = [m for m in trace_of("run.html")["moments"] if "arrives_us" in m and "arrival" not in m and not m["own"]]
         self.assertEqual({(m["node"], m["peer"]) for m in under_way}, {("front", "back"), ("front", "client")})
-        self.assertEqual(in_browser("run.html", 'return [all(".arrow").length, all(".arrow.lost").length];'), [3, 0])
+        self.assertEqual(in_browser("run.html", 'all("#brief")[0].click(); return [all(".arrow").length, all(".arrow.lost").length];'), [3, 0])
 
     def test_the_summary_shows_the_engine_events_that_led_to_the_failure_among_many_faults(self) -> None:
         chain = json.loads((ROOT / "test/sim/search/chain.json").read_text())
         unheard = {"do": "drop", "node": "server3", "to": "master", "handler": "alive", "at_ms": 100, "until_ms": 3000}
         brief = [{"do": "pause", "node": "server2", "at_ms": at_ms, "until_ms": at_ms + 1} for at_ms in range(200, 1000, 40)]
         chain |= {"set": {"plugin": PLUGIN, "bug": "old_tail_reads"}, "steps_begin": "with_faults", "schedule": [unheard, *brief]}
-        self.run_scenario("sim", chain, "--trace", "run.html", status=1)
-        shown = in_browser("run.html", 'return all("#picture text.event").map((label) => label.textContent);')
+        self.assertIn("reports view epoch=2 head=server1", self.run_scenario("sim", chain, "--trace", "run.html", status=1)["said"])
+        shown = in_browser("run.html", 'return all("#picture text.event").map((label) => label.textContent);', "1400,8000")
         self.assertIn("view epoch=2 head=server1", shown)
 
 

@@ -71,8 +71,10 @@ class Search(Case):
         document["steps"].insert(0, {"do": "add"})
         self.run_scenario("sim", document, "--set", f"plugin={PLUGIN}", "--trace", "t.html")
         local = [m for m in picture("t.html")["moments"] if m["what"] == "local"]
-        self.assertRegex(local[0]["text"], r'^acknowledge\(2, \d+\) to itself$')
-        self.assertEqual(local[0]["node"], "server1")
+        self.assertEqual(local[0]["text"], "write(1) within the node")
+        own = next(m for m in local if m["text"].endswith(" to itself"))
+        self.assertRegex(own["text"], r'^acknowledge\(2, \d+\) to itself$')
+        self.assertEqual(own["node"], "server1")
 
 
 main()

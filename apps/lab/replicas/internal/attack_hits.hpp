@@ -17,12 +17,12 @@ public:
 
   std::uint64_t count() const noexcept { return count_; }
 
-  /// Returns an action for each handler that `a` has hit, and for each change that it has made. They name the receivers
-  /// and the positions. Returns `a` itself if they would be too many or too long.
+  /// Returns an action for each message that `a` has hit, by its handler, receiver and position. If these are many,
+  /// it joins those of one handler. Returns `a` itself if they would still be too many or too long.
   std::vector<sim::interception> restate(const sim::interception& a) const;
 
 private:
-  std::vector<sim::interception> parts_;
+  std::vector<sim::interception> singles_; ///< each hits one handler at one receiver and one position
   std::uint64_t count_ = 0;
   bool is_too_varied_ = false;
 };

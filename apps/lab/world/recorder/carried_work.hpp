@@ -1,9 +1,9 @@
 // Finds a scenario's own work in the messages of Hanse's protocols, so that the picture of a run shows it by default.
 #pragma once
 
-#include "hanse/lab/simulation/named_values.hpp"
+#include "hanse/lab/world/recorder/named_values.hpp"
 
-namespace hanse::app {
+namespace hanse::test {
 
 /// Returns a message of the workload in words, such as "message 17 (64 B)".
 std::string workload_in_words(byte_view arguments, bool is_answer);
@@ -12,4 +12,4 @@ std::string workload_in_words(byte_view arguments, bool is_answer);
 /// empty if the message only announces, acknowledges or asks for events.
 std::string events_in_words(byte_view body, const known_names& known);
 
-} // namespace hanse::app
+} // namespace hanse::test

@@ -1,25 +1,31 @@
-// Shows what the durable engines have stored at one moment. Engines of the same name share a table, with a column for
-// each node, so that replicas can be compared.
+// Reads the trace, and shows what the durable engines have stored at one moment. Engines of the same name share a table,
+// with a column for each node, so that replicas can be compared.
+const byId = (id) => document.getElementById(id);
+const trace = JSON.parse(byId("data").textContent);
 const KEYS_MAX = 100, TABLES_MAX = 20; // with more, a step takes longer
-
 const withShortHashes = (text) => text.replace(/\b((?:0x)?[0-9a-f]{8})[0-9a-f]{24,}\b/g, "$1…");
 
+trace.moments.forEach((moment, index) => Object.assign(moment, {index, cause: trace.moments[moment.cause], arrival: trace.moments[moment.arrival]}));
+
+// A twin, such as node2', stands beside its node.
+const twins = new Set(trace.engines.map((engine) => engine.node).filter((name) => name.endsWith("'")));
+const nodes = trace.nodes.flatMap((node) => [node, ...[...twins].filter((twin) => twin === `${node}'`)]);
+const isFaulty = (node) => twins.has(node) || trace.faulty.includes(node);
+
 // Gives each store the history of each key: its values in order, each with the index of the moment that has set it.
-const stores = new Map(trace.stores.map((store) => [`${store.node} ${store.key}`, {...store, histories: new Map()}]));
+const stores = trace.engines.filter((engine) => engine.values).sort((a, b) => nodes.indexOf(a.node) - nodes.indexOf(b.node));
+for (const store of stores) store.histories = new Map();
 for (const moment of trace.moments.filter((moment) => moment.what === "store")) {
-  const store = (moment.store = stores.get(`${moment.node} ${moment.key}`));
+  const store = (moment.store = trace.engines[moment.engine]);
   store.cut += moment.cut ?? 0;
   for (const [key, before, after] of moment.changes) {
     if (!store.histories.has(key)) store.histories.set(key, [{index: -1, value: before}]);
     store.histories.get(key).push({index: moment.index, value: after});
   }
 }
-const tables = new Map();
-for (const store of [...stores.values()].sort((a, b) => lanes.indexOf(a.node) - lanes.indexOf(b.node))) {
+for (const store of stores)
   for (const [key, value] of store.values) if (!store.histories.has(key)) store.histories.set(key, [{index: -1, value}]);
-  if (!tables.has(store.engine)) tables.set(store.engine, []);
-  tables.get(store.engine).push(store);
-}
+const tables = Map.groupBy(stores, (store) => store.name);
 const openKeys = new Set(); // their values are shown whole
 
 // Returns one text for each key that a commit has changed. The short ones come first, so that a row shows many.
@@ -56,7 +62,7 @@ function keysAt(columns, moment) {
 
 function addTable(panel, engine, columns, moment) {
   const table = addHtml(panel, "table"), head = addHtml(addHtml(table, "thead"), "tr"), body = addHtml(table, "tbody");
-  for (const name of [`store of ${engine}`, ...columns.map((store) => laneTitle(store.node))]) addHtml(head, "th", name);
+  for (const name of [`store of ${engine}`, ...columns.map((store) => store.node + (isFaulty(store.node) ? " (faulty)" : ""))]) addHtml(head, "th", name);
   const keys = keysAt(columns, moment);
   for (const {key, entries} of keys.slice(0, KEYS_MAX)) {
     const isOpen = openKeys.has(key), shown = isOpen ? (text) => text : withShortHashes;
@@ -79,7 +85,7 @@ function addTable(panel, engine, columns, moment) {
 // The table of the engine that commits at this moment comes first.
 function showStores(moment) {
   const panel = byId("stores"), {scrollTop, scrollLeft} = panel;
-  const engines = [...new Set([moment?.store?.engine, ...tables.keys()])].filter((engine) => tables.has(engine));
+  const engines = [...new Set([moment?.store?.name, ...tables.keys()])].filter((engine) => tables.has(engine));
   panel.replaceChildren();
   if (!moment) return;
   for (const engine of engines.slice(0, TABLES_MAX)) addTable(panel, engine, tables.get(engine), moment);

@@ -1,12 +1,13 @@
-#include "hanse/lab/simulation/carried_work.hpp"
+#include "hanse/lab/world/recorder/carried_work.hpp"
 
-#include "hanse/lab/workload/internal/bodies.hpp"
+#include "hanse/lab/picture/value_words.hpp"
+#include "hanse/lab/world/internal/bodies.hpp"
 #include "hanse/protocols/topics/topic_event.hpp"
-#include "hanse/text/text_table.hpp"
 
 #include <format>
+#include <ranges>
 
-namespace hanse::app {
+namespace hanse::test {
 namespace {
 
 constexpr std::size_t events_in_row_max = 8;  // with more, a row of a long repair is unreadable
@@ -34,7 +35,7 @@ std::string workload_in_words(byte_view arguments, bool is_answer) {
   msgpack_reader in{arguments};
   in.array_exactly(1);
   const auto body = in.blob(body_size_max);
-  return in.good() ? std::format("message {} ({})", sim::number_in(body), size_text(body.size())) : "";
+  return in.good() ? std::format("message {} ({})", sim::number_in(body), sim::size_in_words(body.size())) : "";
 }
 
 std::string events_in_words(byte_view body, const known_names& known) {
@@ -42,11 +43,11 @@ std::string events_in_words(byte_view body, const known_names& known) {
   find_events(body, 0, events);
   std::vector<std::string> words;
   for (const auto& event : std::span{events}.first(std::min(events.size(), events_in_row_max)))
-    words.push_back(
-        std::format("{}event {} of {} in {} ({})", event.mode == event_mode::unreliable ? "unreliable " : "", event.seq,
-                    known.name_of(event.chain.publisher), known.name_of(event.topic), size_text(event.body.size())));
+    words.push_back(std::format(
+        "{}event {} of {} in {} ({})", event.mode == event_mode::unreliable ? "unreliable " : "", event.seq,
+        known.name_of(event.chain.publisher), known.name_of(event.topic), sim::size_in_words(event.body.size())));
   if (events.size() > words.size()) words.push_back(std::format("and {} more", events.size() - words.size()));
-  return joined(words);
+  return words | std::views::join_with(std::string_view{", "}) | std::ranges::to<std::string>();
 }
 
-} // namespace hanse::app
+} // namespace hanse::test

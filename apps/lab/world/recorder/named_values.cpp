@@ -1,15 +1,11 @@
-#include "hanse/lab/simulation/named_values.hpp"
-
-#include "hanse/lab/record/body_summary.hpp"
-#include "hanse/text/json/body_text.hpp"
-#include "hanse/text/json/json_document.hpp"
-#include "hanse/text/text_table.hpp"
+#include "hanse/lab/world/recorder/named_values.hpp"
+#include "hanse/lab/picture/value_words.hpp"
 
 #include <algorithm>
 #include <cctype>
 #include <nlohmann/json.hpp>
 
-namespace hanse::app {
+namespace hanse::test {
 namespace {
 
 // With more, a page shows more of a large value, and fewer rows of a long run.
@@ -19,36 +15,30 @@ constexpr std::size_t named_blob_size_max = 64;  // bytes of binary data
 constexpr std::size_t named_items_max = 32;      // of a list or a map
 constexpr std::size_t named_depth_max = 16;      // each level of signed values takes a reader on the stack
 
-/// Returns at most `size` bytes, and does not end within a character.
-std::string_view whole_characters(std::string_view text, std::size_t size) {
-  while (size > 0 && size < text.size() && (static_cast<unsigned char>(text[size]) & 0xc0) == 0x80) --size;
-  return text.substr(0, size);
-}
-
 bool is_field_name(std::string_view text) {
   const auto is_part = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; };
   return !text.empty() && text.size() <= named_text_size_max && std::ranges::all_of(text, is_part) &&
          std::isdigit(static_cast<unsigned char>(text.front())) == 0;
 }
 
-const test::field_names& without_names() {
-  static const test::field_names none;
+const field_names& without_names() {
+  static const field_names none;
   return none;
 }
 
 /// A list may have the names of only one item, which then stand for all.
-const test::field_names& names_of_part(const test::field_names& names, std::size_t index) {
+const field_names& names_of_part(const field_names& names, std::size_t index) {
   if (index < names.parts.size()) return names.parts[index];
   return names.is_list && !names.parts.empty() ? names.parts.back() : without_names();
 }
 
-const test::field_names& names_of_field(const test::field_names& names, std::string_view field) {
-  const auto found = std::ranges::find(names.parts, field, &test::field_names::name);
+const field_names& names_of_field(const field_names& names, std::string_view field) {
+  const auto found = std::ranges::find(names.parts, field, &field_names::name);
   return field.empty() || found == names.parts.end() ? without_names() : *found;
 }
 
 /// Whether a list has pairs of a field's name and its value. A scenario sends a JSON object to Python in this form.
-bool has_pairs_of_fields(byte_view list, const test::field_names& names) {
+bool has_pairs_of_fields(byte_view list, const field_names& names) {
   msgpack_reader in{list, list.size()};
   in.allow_arguments();
   for (auto left = in.array(names.parts.size()); left > 0; --left) {
@@ -63,10 +53,10 @@ class value_writer {
 public:
   explicit value_writer(known_names& known) : known_(known) {}
 
-  void write(msgpack_reader& in, const test::field_names& names) {
+  void write(msgpack_reader& in, const field_names& names) {
     const auto kind = in.peek();
     if (depth_ == named_depth_max) {
-      out_ += "… (cut; " + size_text(in.raw().size()) + ')';
+      out_ += "… (cut; " + sim::size_in_words(in.raw().size()) + ')';
       return;
     }
     ++depth_;
@@ -78,12 +68,12 @@ public:
       write_text(in.text(SIZE_MAX));
     else if (kind == token_kind::blob)
       write_blob(in.blob(SIZE_MAX), names);
-    else if (const auto single = body_to_json(in.raw()))
-      out_ += to_line(*single);
+    else if (const auto single = in.raw(); in.good())
+      out_ += nlohmann::json::from_msgpack(as_text(single), true, false).dump();
     --depth_;
   }
 
-  void write_items(msgpack_reader& in, std::size_t first, std::size_t count, const test::field_names& names) {
+  void write_items(msgpack_reader& in, std::size_t first, std::size_t count, const field_names& names) {
     for (std::size_t i = 0; i < count && goes_on(in); ++i) {
       const auto& part = names_of_part(names, i);
       if (i < first || (i >= named_items_max && part.name.empty())) {
@@ -98,16 +88,17 @@ public:
   }
 
   std::string finish(const msgpack_reader& in, std::size_t size) const {
-    if (!in.good()) return size_text(size) + " that are no value";
-    if (out_.size() <= named_size_max) return printable(out_);
-    return printable(whole_characters(out_, named_size_max)) + "… (cut; " + size_text(size) + " in all)";
+    if (!in.good()) return sim::size_in_words(size) + " that are no value";
+    if (out_.size() <= named_size_max) return sim::one_line(out_);
+    return sim::one_line(sim::whole_characters(out_, named_size_max)) + "… (cut; " + sim::size_in_words(size) +
+           " in all)";
   }
 
 private:
   bool goes_on(const msgpack_reader& in) const { return in.good() && out_.size() <= named_size_max; }
   void note_rest(std::size_t count) { out_ += ", … (cut; " + std::to_string(count) + " items)"; }
 
-  void write_list(msgpack_reader& in, const test::field_names& names) {
+  void write_list(msgpack_reader& in, const field_names& names) {
     const auto list = in.rest();
     const auto count = in.array(arguments_tokens_max);
     const bool is_struct = count > 0 && !names_of_part(names, 0).name.empty();
@@ -119,7 +110,7 @@ private:
     out_ += is_struct ? '}' : ']';
   }
 
-  void write_pairs(msgpack_reader& in, std::size_t count, const test::field_names& names) {
+  void write_pairs(msgpack_reader& in, std::size_t count, const field_names& names) {
     for (std::size_t i = 0; i < count && goes_on(in); ++i) {
       in.array_exactly(2);
       const auto name = in.text(named_text_size_max);
@@ -130,7 +121,7 @@ private:
   }
 
   /// Python sends a dataclass as a map of its fields. The names of a dict are those of a list of pairs.
-  void write_map(msgpack_reader& in, const test::field_names& names) {
+  void write_map(msgpack_reader& in, const field_names& names) {
     const auto count = in.map(arguments_tokens_max);
     out_ += '{';
     for (std::size_t i = 0; i < count && goes_on(in); ++i) {
@@ -162,21 +153,22 @@ private:
 
   void write_text(std::string_view text) {
     if (write_owner(text)) return;
-    out_ += to_line(nlohmann::json(std::string{whole_characters(text, named_text_size_max)}));
-    if (text.size() > named_text_size_max) out_ += "… (cut; " + size_text(text.size()) + ')';
+    out_ += nlohmann::json(sim::whole_characters(text, named_text_size_max))
+                .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    if (text.size() > named_text_size_max) out_ += "… (cut; " + sim::size_in_words(text.size()) + ')';
   }
 
-  void write_blob(byte_view data, const test::field_names& names) {
+  void write_blob(byte_view data, const field_names& names) {
     if (write_owner(as_text(data))) return;
-    if (const auto inside = look_into_signed(data)) return write_signed(*inside, names);
+    if (const auto inside = sim::look_into_signed(data)) return write_signed(*inside, names);
     out_ += "0x" + to_hex(data.first(std::min(data.size(), named_blob_size_max)));
-    if (data.size() > named_blob_size_max) out_ += "… (cut; " + size_text(data.size()) + ')';
+    if (data.size() > named_blob_size_max) out_ += "… (cut; " + sim::size_in_words(data.size()) + ')';
   }
 
-  void write_signed(const signed_outline& value, const test::field_names& names) {
+  void write_signed(const sim::signed_outline& value, const field_names& names) {
     auto known = known_.signed_values.find(value.type);
     if (known == known_.signed_values.end() && !names_of_part(names, 0).name.empty()) {
-      known = known_.signed_values.emplace(value.type, test::field_names{}).first;
+      known = known_.signed_values.emplace(value.type, field_names{}).first;
       // Deeper names depend on the value, as those of a variant do.
       for (const auto& part : names.parts) known->second.parts.push_back({part.name});
     }
@@ -221,7 +213,7 @@ std::string known_names::with_names(std::string_view text) const {
   return out;
 }
 
-std::string named_value(byte_view value, const test::field_names& names, known_names& known) {
+std::string named_value(byte_view value, const field_names& names, known_names& known) {
   msgpack_reader in{value, value.size()};
   in.allow_arguments();
   value_writer out{known};
@@ -229,8 +221,7 @@ std::string named_value(byte_view value, const test::field_names& names, known_n
   return out.finish(in, value.size());
 }
 
-std::string named_arguments(byte_view arguments, std::size_t first, const test::field_names& names,
-                            known_names& known) {
+std::string named_arguments(byte_view arguments, std::size_t first, const field_names& names, known_names& known) {
   msgpack_reader in{arguments, arguments.size()};
   in.allow_arguments();
   value_writer out{known};
@@ -238,4 +229,4 @@ std::string named_arguments(byte_view arguments, std::size_t first, const test::
   return out.finish(in, arguments.size());
 }
 
-} // namespace hanse::app
+} // namespace hanse::test

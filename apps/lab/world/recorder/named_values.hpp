@@ -7,11 +7,11 @@
 #include "hanse/lab/replicas/internal/field_names.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
-namespace hanse::app {
+namespace hanse::test {
 
 /// What a run has taught about values, besides the names that come with each of them.
 struct known_names {
-  std::map<std::string, test::field_names, std::less<>> signed_values; ///< by type
+  std::map<std::string, field_names, std::less<>> signed_values; ///< by type
   std::map<std::string, std::string, std::less<>>
       owners; ///< "@node" or "#topic", by the bytes or a text of an identity
 
@@ -24,9 +24,9 @@ struct known_names {
 
 /// Returns one value on one line. A long text, list or result is cut, and says so. It verifies no signature. A signed
 /// value whose fields have `names` adds them to `known`.
-std::string named_value(byte_view value, const test::field_names& names, known_names& known);
+std::string named_value(byte_view value, const field_names& names, known_names& known);
 
 /// Does the same for the list of arguments of a body, from the one with the index `first` on, and without brackets.
-std::string named_arguments(byte_view arguments, std::size_t first, const test::field_names& names, known_names& known);
+std::string named_arguments(byte_view arguments, std::size_t first, const field_names& names, known_names& known);
 
-} // namespace hanse::app
+} // namespace hanse::test
