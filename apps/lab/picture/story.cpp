@@ -38,15 +38,18 @@ public:
   }
 
 private:
-  /// An engine reports what matters to its protocol, so a step with an event counts as nearer than it is.
+  /// The lowest ranks are told. A step counts as nearer than it is if it reports an event, because an engine reports
+  /// what matters to its protocol, and if it takes a message that a faulty replica has changed.
   float rank_of(std::size_t step) const {
     const auto distance = causes_.of[step].distance;
+    if (distance == 0) return -told_distance_max;
     const auto& effects = causes_.of[step].effects;
-    const auto is_event = [this](std::size_t i) { return moments_[i].kind == moment_kind::event; };
-    return distance == 0 ? -2
-                         : distance + (effects.empty()                          ? 0.5F
-                                       : std::ranges::any_of(effects, is_event) ? -1.0F
-                                                                                : 0.0F);
+    const bool reports =
+        std::ranges::any_of(effects, [this](auto i) { return moments_[i].kind == moment_kind::event; });
+    const auto sent = causes_.index_of(moments_[step].cause);
+    const bool takes_lie =
+        sent != causes_.none && moments_[sent].is_struck && picture_.faulty.contains(moments_[sent].node);
+    return distance + (effects.empty() ? 0.5F : 0) - (reports ? 1.0F : 0) - (takes_lie && !effects.empty() ? 4.0F : 0);
   }
 
   /// Returns the blamed calls, the last faults, the nearest steps, and the last step with each kind of event.
