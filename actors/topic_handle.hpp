@@ -50,8 +50,8 @@ public:
   const identity& id() const noexcept;
 
   /// Stores the topic's events at this node for all members, also after a restart. Without a retention, an earlier one
-  /// stays. Errors: `table_full`, `not_found`, `bad_value`, `permission_denied` (ending the last replica would erase
-  /// its events, and `force` is false).
+  /// stays. Errors: `table_full`, `not_found`, `bad_value`, `permission_denied` (ending the last replica would drop
+  /// its old events, and `force` is false).
   result<unit> keep(bool wanted = true, bool force = false) const;
   result<unit> keep(const topic_retention& retention) const;
 
@@ -101,7 +101,7 @@ public:
   using result = typename Mode::template result<T>;
   using internal::untyped_topic<Mode>::untyped_topic;
 
-  /// Publishes a message of `Interface`, and returns when it is on its way, or on a disk if the topic is kept. The
+  /// Publishes a message of `Interface`, and returns when it is in this node's log. The
   /// publisher is the calling engine if the topic's advert lists it, and otherwise the node.
   /// Errors: `permission_denied`, `too_long`, `queue_full`, `in_doubt`.
   template <class... Args>
@@ -118,8 +118,8 @@ public:
     return this->publish_body(internal::for_handler(encode_message(event), event.types(), handlers_of<Interface>()));
   }
 
-  /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on. That
-  /// takes a second if no other node takes part. hanse::caller names an event's publisher. A durable engine waits
+  /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on.
+  /// hanse::caller names an event's publisher. A durable engine waits
   /// without a timeout.
   /// Errors: `table_full`, `timed_out`.
   result<subscription> subscribe(const handle_t<Interface>& subscriber, subscribe_options options = {}) const {

@@ -16,22 +16,6 @@ using internal::ask;
 
 namespace {
 
-/// A limit that the node has made smaller holds for its topics, whatever their options say.
-void fit_into(topics_config& all, const internal::capacity& limits) {
-  constexpr std::size_t all_stores_bytes_min = 8 << 20; // an eighth of the smallest bound on memory
-  if (const auto quarter = limits.all_backlog_bytes.size(); quarter < internal::capacity{}.all_backlog_bytes.size())
-    all.all_stores_bytes_max = std::min(all.all_stores_bytes_max, std::max(all_stores_bytes_min, quarter / 2));
-  auto& config = all.multicast;
-  const auto shrink = [&limits](std::size_t& size, internal::limit internal::capacity::*limit) {
-    const auto most = (limits.*limit).size();
-    if (most < (internal::capacity{}.*limit).size()) size = std::min(size, most);
-  };
-  shrink(config.store_events_max, &internal::capacity::kept_events);
-  shrink(config.store_bytes_max, &internal::capacity::kept_event_bytes);
-  shrink(config.pending_bytes_max, &internal::capacity::held_event_bytes);
-  config.books = limits;
-}
-
 std::uint64_t number_of(byte_view data) {
   std::uint64_t n = 0;
   for (const auto b : data.first(std::min<std::size_t>(data.size(), 8))) n = n << 8 | std::to_integer<unsigned>(b);
@@ -93,12 +77,12 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_replica_table}));
   HANSE_TRY(memory.archives,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_archive_table}));
-  HANSE_TRY(memory.unlogged,
-            ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unlogged_table}));
-  HANSE_TRY(memory.parcels, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_parcel_table}));
-  HANSE_TRY(memory.chains, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_chain_table}));
-  HANSE_TRY(memory.unread, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unread_table}));
-  fit_into(options.machine, core->services->capacity());
+  for (const auto table : internal::unlogged_tables) {
+    HANSE_TRY(const auto rows, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{table}));
+    memory.unlogged.append_range(rows);
+  }
+  auto& cache_bytes_max = options.machine.cache_bytes_max;
+  cache_bytes_max = std::min(cache_bytes_max, 4 * core->services->capacity().kept_event_bytes.size());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);
   auto actor = internal::spawn_on<topic_actor, topic_actor::stateful_impl<topic_shell>>(
@@ -115,6 +99,10 @@ expected<unit> node_topics::add(const signed_topic_advert& advert) {
 
 expected<unit> node_topics::remove(const identity& topic, bool force) {
   return ask<unit>(*core_, actor_, remove_atom_v, topic, force);
+}
+
+expected<unit> node_topics::erase(const signed_topic_ruling& removal) {
+  return ask<unit>(*core_, actor_, remove_atom_v, std::vector<bytes>{removal.wire});
 }
 
 expected<unit> node_topics::publish(const identity& topic, shared_bytes body, const identity& source, event_mode mode) {

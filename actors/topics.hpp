@@ -14,7 +14,7 @@ namespace hanse {
 struct topic_options {
   dissemination_registry dissemination = dissemination_registry::builtin(); ///< what a domain may use
   topics_config machine = {};
-  node_blocks* blocks = nullptr; ///< stores bodies that are too large for an event; null: they are refused
+  node_blocks* blocks = nullptr; ///< stores the large bodies of unreliable events; null: they are refused
 };
 
 /// Add these to `node_options::speaks` of a node with topics.
@@ -38,17 +38,21 @@ public:
   expected<unit> add(const signed_topic_advert& advert);
 
   /// Removes a topic at all members: it loses its name and tags, and carries no more events. The node needs the
-  /// permission `expel`, and `add` at such a node brings the topic back. Errors: `not_found`, `permission_denied`
-  /// (also if the topic is kept and `force` is false, because a removal erases its events).
+  /// permission `expel`, and `add` at such a node brings the topic back. Only this node erases its log.
+  /// Errors: `not_found`, `permission_denied` (also if the topic has a log replica and `force` is false).
   expected<unit> remove(const identity& topic, bool force = false);
 
+  /// Removes a topic, and erases its events at all members. The domain's owner must have signed the removal, or the
+  /// topic's key if it has its own. Errors: those of topics::erase.
+  expected<unit> erase(const signed_topic_ruling& removal);
+
   /// Publishes a body of `encode_body` in the name of `source`, if this is a local engine that the topic lists, or else
-  /// of the node. Returns when the event is on its way, and in a kept topic when it is on a disk. A plain send to the
+  /// of the node. Returns when the event is in this node's log. A plain send to the
   /// topic does the same. Errors: `not_found`, `permission_denied`, `too_long`, `queue_full`, `in_doubt`.
   expected<unit> publish(const identity& topic, shared_bytes body, const identity& source = {},
                          event_mode mode = event_mode::causal);
 
-  /// Publishes several events, in one commit if the topic is kept. After an error, the first `published` ones are
+  /// Publishes several events, in one commit. After an error, the first `published` ones are
   /// published. Errors: those of `publish`.
   expected<unit> publish_all(const identity& topic, std::vector<shared_bytes> bodies, const identity& source,
                              std::size_t& published);
@@ -66,12 +70,12 @@ public:
 
   /// Stores the topic's events at this node for all members, also after a restart. Without a retention, an earlier one
   /// stays. Errors: `table_full`, `not_found` (the topic was removed), `bad_value` (a retention of 0),
-  /// `permission_denied` (ending the last replica would erase its events, and `force` is false).
+  /// `permission_denied` (ending the last replica would drop its old events, and `force` is false).
   expected<unit> keep(const identity& topic, bool wanted, bool force = false);
   expected<unit> keep(const identity& topic, const topic_retention& retention);
 
   /// Waits until subscribers here get everything that is published in the topic from now on, and this node can publish.
-  /// If no other node takes part and a member does not answer, this lasts a second or two. Errors: `timed_out`, which
+  /// It waits for no member that is known to be away. Errors: `timed_out`, which
   /// says what is missing.
   expected<unit> await_joined(const identity& topic, std::uint32_t timeout_ms = 20'000);
 

@@ -1,5 +1,5 @@
-// Measures the cost of an event in one thread, without a network: it is published, signed in a batch, sent over a full
-// mesh of two, verified, ordered and delivered. Uses Google Benchmark, and counts allocations.
+// Measures the cost of an unreliable event in one thread, without a network: it is published, signed in a batch, sent
+// over a full mesh of two, verified and delivered. Uses Google Benchmark, and counts allocations.
 #include "hanse/protocols/topics/topics.hpp"
 
 #include "protocols/allocations.hpp"
@@ -34,7 +34,7 @@ struct pair {
     }
     auto signer = std::make_shared<key_event_signer>(keys[0], random);
     if (!nodes[0]->add_publisher(advert.topic, std::move(signer), now, now, out[0])) std::abort();
-    if (!nodes[1]->subscribe(advert.topic, 1, 0, now, out[1])) std::abort();
+    if (!nodes[1]->subscribe(advert.topic, 1, now, out[1])) std::abort();
     for (int i = 0; i < 4000; ++i, ++now) step(0), step(1);
     if (!nodes[1]->info(advert.topic)->joined) std::abort();
   }
@@ -56,7 +56,7 @@ struct pair {
 
   void burst(std::size_t events, const shared_bytes& body) {
     for (std::size_t i = 0; i < events; ++i)
-      if (!nodes[0]->publish(topic_key.identity(), keys[0].identity(), body, event_mode::causal, now)) std::abort();
+      if (!nodes[0]->publish_unreliable(topic_key.identity(), keys[0].identity(), body)) std::abort();
     nodes[0]->flush(now, out[0]);
     pass(0);
     pass(1);

@@ -302,7 +302,8 @@ using topic_actor = caf::typed_actor<
     caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
     caf::result<void>(claim_atom, std::vector<bytes>),                         // the same, which a handle still uses
     caf::result<void>(remove_atom, identity, bool),                            // that topic, at all members; by force
-    caf::result<void>(publish_atom, topic_publication),                        //
+    caf::result<void>(remove_atom, std::vector<bytes>), // the topics of these signed removals, with their events
+    caf::result<void>(publish_atom, topic_publication), //
     caf::result<uint64_t>(add_subscriber_atom, subscribe_request), caf::result<void>(remove_subscriber_atom, uint64_t),
     caf::result<topic_fetch>(fetch_events_atom, uint64_t, uint32_t,
                              uint32_t),                               // subscription, events at most, ms to wait

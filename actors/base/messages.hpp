@@ -35,7 +35,7 @@ struct trace_event {
 
 /// An item of a subscription that is no event.
 struct topic_notice {
-  std::optional<topic_cursor> start = {}; ///< the subscription begins here; sent for a kept topic, or a history
+  std::optional<topic_cursor> start = {}; ///< the subscriber's cursor from here on
   std::optional<topic_gap> gap = {};
   bool is_missed = false; ///< false for history that was gone before the subscription
 };
@@ -49,7 +49,7 @@ struct topic_delivery {
   time_ms published_ms = 0; ///< the publisher's clock
   bool is_causal = true;    ///< false: published unreliably
   shared_bytes body;
-  bool is_kept = false;                            ///< it comes from a log
+  bool is_kept = false;                            ///< it comes from a log, as all but unreliable events do
   std::shared_ptr<const topic_notice> notice = {}; ///< if set, this is no event; see subscribe_request::takes_notices
 };
 
@@ -106,7 +106,6 @@ struct topic_report {
   std::string dissemination;                  ///< the protocol by which its events travel
   std::optional<log_replica_stats> archive;   ///< none if this node does not keep the topic
   error why;                                  ///< why there are no topics of its domain here
-  std::size_t awaiting_content = 0;           ///< events that wait for their large body, or for that of an earlier one
   std::vector<topic_keeping> keepers = {};    ///< also this node
   std::uint64_t unconfirmed_events = 0;       ///< that this node holds because no keeper has them yet
   std::vector<identity> awaited_keepers = {}; ///< they may have events that are missing here, and do not answer

@@ -17,6 +17,7 @@ public:
   virtual void performs(const router&, const router_effects&) {}
   virtual void performs(const domain_node&, const domain_effects&) {}
   virtual void performs(const topics&, const topics_effects&) {}
+  virtual void tells_subscriber(const topic_gap&) {}
 
   /// Lets the simulator make engines faulty by changing, adding and removing messages. The first overload gets posts on
   /// their way to the router. The second gets messages on their way from the router to one receiver.

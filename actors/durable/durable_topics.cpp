@@ -2,13 +2,12 @@
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 
 #include "hanse/actors/base/internal/sinks.hpp"
-#include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/durable/internal/durable_engine.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
-// An event that waits for space becomes a dead letter after seven days, because the events behind it may be the ones
-// that would free that space.
+// An engine skips an event that has waited for space for seven days, because the events behind it may be the ones that
+// would free that space.
 
 namespace hanse::internal {
 
@@ -23,7 +22,7 @@ struct queued_gap {
 
 constexpr auto queued_gap_fields = [](auto& q, const auto& f) {
   auto& lost = q.gap.lost;
-  f(lost.chain.publisher, lost.chain.epoch, lost.first, lost.last, field(q.gap.reason, gap_reason::misdated),
+  f(lost.chain.publisher, lost.chain.epoch, lost.first, lost.last, field(q.gap.reason, gap_reason_stored_max),
     q.is_missed, q.is_kept);
 };
 
@@ -32,15 +31,19 @@ expected<queued_gap> read_queued_gap(const envelope& message) {
   msgpack_reader in{message.body.view()};
   transfer(in, queued, queued_gap_fields);
   HANSE_CHECK(in.finish());
+  queued.gap.reason = reported_reason(queued.gap.reason);
   return queued;
 }
 
-/// An engine that has ended needs neither of these.
+/// Stores where the chains begin of which the engine has got nothing. In the others, only its turns move the cursor.
 void store_start(durable_engine& engine, const topic_cursor& start) {
   const auto store = [start](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* inputs, machine.inputs());
     const auto place = inputs->place_in(start.topic);
-    return place && !place->has_start ? inputs->set_place({start, place->began_ms}) : ok();
+    if (!place) return ok(); // the engine has unsubscribed
+    auto rest = start;
+    std::erase_if(rest.marks, [&place](const auto& mark) { return place->cursor.mark_of(mark.first) != 0; });
+    return inputs->set_place({rest, place->began_ms});
   };
   static_cast<void>(engine.machine()->run_between_turns(store));
 }
@@ -50,73 +53,15 @@ void queue_gap(durable_engine& engine, const topic_delivery& item, time_ms now) 
   const auto machine = engine.machine();
   queued_gap queued{*item.notice->gap, item.notice->is_missed, item.is_kept};
   auto& lost = queued.gap.lost;
-  if (item.is_kept) {
-    const auto place = machine->place_in(queued.gap.topic);
-    if (!place) return;
-    lost.first = std::max(lost.first, place->cursor.mark_of(lost.chain) + 1);
-  }
+  const auto place = machine->place_in(queued.gap.topic);
+  if (!place) return;
+  lost.first = std::max(lost.first, place->cursor.mark_of(lost.chain) + 1);
   if (lost.first > lost.last) return;
   bytes body;
   queued_gap_fields(std::as_const(queued), [&body](const auto&... fields) { body = encode_array(fields...); });
   machine->push({queued.gap.topic, lost.chain.publisher, shared_bytes{std::move(body)}, item.is_kept, lost.chain.epoch,
                  lost.last, now, true, &gap_protocol()});
 }
-
-/// Queues events for an engine, and collects those that find no room. Their gaps wait here until the engine has worked
-/// off its queue, so that a stuck engine does not pile up gaps instead of events.
-class event_feeder : public std::enable_shared_from_this<event_feeder> {
-public:
-  event_feeder(const std::shared_ptr<durable_engine>& engine, services_ptr services)
-      : engine_(engine), services_(std::move(services)) {}
-
-  /// Returns how many events have found no room.
-  std::uint64_t push(const std::vector<topic_delivery>& events) {
-    const auto engine = engine_.lock();
-    if (events.empty() || !engine) return 0;
-    std::uint64_t count = 0;
-    const auto machine = engine->machine();
-    for (const auto& e : events) {
-      const turn_event event{e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms, e.is_kept};
-      if (machine->push(event) == 0) continue;
-      ++count;
-      if (e.is_causal && note_dropped(e))
-        machine->after_queued([self = shared_from_this()] { self->queue_gaps(); }, e.topic);
-    }
-    return count;
-  }
-
-private:
-  /// Returns true for the first event since the last gaps.
-  bool note_dropped(const topic_delivery& e) {
-    const mutex_lock guard{mutex_};
-    const bool is_first = gaps_.empty();
-    const chain_key chain{e.publisher, e.epoch};
-    auto& runs = gaps_[chain];
-    if (runs.empty() || runs.back().lost.last + 1 != e.seq)
-      runs.push_back({e.topic, {chain, e.seq, e.seq}, gap_reason::too_slow});
-    runs.back().lost.last = e.seq;
-    return is_first;
-  }
-
-  void queue_gaps() {
-    mutex_lock guard{mutex_};
-    const auto gaps = std::exchange(gaps_, {});
-    guard.unlock();
-    const auto engine = engine_.lock();
-    if (!engine) return;
-    for (const auto& [chain, runs] : gaps)
-      for (const auto& gap : runs) {
-        topic_delivery item;
-        item.notice = std::make_shared<const topic_notice>(topic_notice{{}, gap, true});
-        queue_gap(*engine, item, services_->now_ms());
-      }
-  }
-
-  const std::weak_ptr<durable_engine> engine_;
-  const services_ptr services_;
-  checked_mutex mutex_;
-  std::map<chain_key, std::vector<topic_gap>> gaps_ HANSE_GUARDED_BY(mutex_);
-};
 
 } // namespace
 
@@ -166,24 +111,21 @@ caf::strong_actor_ptr make_event_sink(const std::shared_ptr<durable_engine>& eng
   const auto warn = [name, services = engine->services](std::uint64_t count) {
     services->log(log_level::warning, "events_missed", {{"engine", name}, {"count", std::to_string(count)}});
   };
-  const auto push = [warn, feeder = std::make_shared<event_feeder>(engine, engine->services)](const auto& events) {
-    if (const auto dropped = feeder->push(events); dropped != 0) warn(dropped);
-  };
   const auto take = [=, services = engine->services](caf::message& content) {
     if (!content.match_elements<std::vector<topic_delivery>>()) return;
-    std::vector<topic_delivery> events;
-    for (const auto& item : content.get_as<std::vector<topic_delivery>>(0)) {
-      if (!item.notice) {
-        events.push_back(item);
+    std::uint64_t missed = 0; // only unreliable events can find the queue full
+    for (const auto& e : content.get_as<std::vector<topic_delivery>>(0)) {
+      if (!e.notice) {
+        missed += engine->machine()->push(
+            {e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms, e.is_kept});
         continue;
       }
-      push(std::exchange(events, {}));
-      const auto& [start, gap, is_missed] = *item.notice;
+      const auto& [start, gap, is_missed] = *e.notice;
       if (start) store_start(*engine, *start);
-      if (is_missed) warn(gap->lost.last - gap->lost.first + 1);
-      if (gap) queue_gap(*engine, item, services->now_ms());
+      if (is_missed) missed += gap->lost.last - gap->lost.first + 1;
+      if (gap) queue_gap(*engine, e, services->now_ms());
     }
-    push(events);
+    if (missed != 0) warn(missed);
   };
   const auto after_events = [engine](const caf::message& content, std::function<void()> respond) {
     using batch = std::vector<topic_delivery>;

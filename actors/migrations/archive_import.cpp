@@ -127,10 +127,22 @@ void topic_shell::archive_import::read_segment(const identity& topic, own_archiv
 }
 
 /// A large event whose body is missing becomes a hole.
+/// The blocks do not say which secret has encoded a large body, so this tries that of each pre-shared key.
+expected<internal::entry_ptr> topic_shell::archive_import::make_entry(const identity& topic, const imported_run& run,
+                                                                      const shared_bytes& body) const {
+  if (body.empty()) return internal::open_entry(topic, run.range, run.parcel, {});
+  for (const auto& secret : shell_.settings_[shell_.logs_->find(topic)->log().label().domain].secrets) {
+    HANSE_TRY(auto entry, internal::open_entry(topic, run.range, run.parcel, {body, secret}));
+    if (internal::verify_large_body(*entry)) return entry;
+  }
+  return error{errc::bad_checksum, "the publisher of a large event had a pre-shared key that this node lacks; give "
+                                   "all members the same file of keys"};
+}
+
 void topic_shell::archive_import::import_run(const identity& topic, const imported_run& run, const shared_bytes& body) {
   auto& log = *shell_.logs_->touch(topic);
   const auto& [chain, first, last] = run.range;
-  const auto entry = shell_.logs_->make_entry(topic, run.range, run.parcel, body);
+  const auto entry = make_entry(topic, run, body);
   if (entry) return log.import(*entry, shell_.now());
   if (!body.empty()) warn_of_loss(*shell_.core_->services, topic, entry.error());
   if (run.body && first < last) import_run(topic, {{chain, first, last - 1}, run.parcel}, {});

@@ -107,7 +107,7 @@ private:
     for (const auto& r : topics) {
       const auto& advert = r.info.advert.value;
       if (r.keepers.empty() || std::count(lineage.begin(), lineage.end(), advert.domain) == 0) continue;
-      const auto cursor = ask(parts_.topics->handle(), advert.topic, std::string{});
+      const auto cursor = r.kept ? ask(parts_.topics->handle(), advert.topic, std::string{}) : errc::not_found;
       if (!cursor && cursor.code() != errc::not_found) return cursor.error();
       if (cursor)
         kept_.push_back(advert.topic);

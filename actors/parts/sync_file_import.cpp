@@ -95,6 +95,7 @@ private:
 
   /// A file that answers another site leaves out what that site has.
   void compare_with(const topic_cursor& theirs) {
+    if (const auto report = parts_.topics->report(theirs.topic); !report || !report->kept) return;
     const auto own = ask<std::vector<bytes>>(parts_.topics->handle(), load_atom_v, theirs.topic, std::string{});
     if (!own) return;
     const auto here = parse_topic_cursor(as_text(own->front()));

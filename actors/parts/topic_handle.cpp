@@ -10,9 +10,8 @@ namespace hanse::internal {
 struct topic_state {
   std::shared_ptr<part_owner> parts;
   identity id, domain;
-  error refusal;                           ///< why there is no such topic
-  std::atomic<bool> has_published = false; ///< only the first event waits until the node takes part
-  bytes advert;                            ///< of a name-only topic
+  error refusal; ///< why there is no such topic
+  bytes advert;  ///< of a name-only topic
   std::atomic<time_ms> renewed_ms = 0;
 };
 
@@ -26,18 +25,15 @@ void renew(topic_state& topic) {
   topic.renewed_ms = now;
 }
 
-/// Continues when this node takes part in the topic: it gets the events of other nodes, and they get its own. With
-/// `may_have_left`, it also continues if the node has handed over its events and left the topic.
-void await_joined(const operation& op, const identity& topic, const std::function<void()>& then,
-                  bool may_have_left = false) {
+/// Continues when this node takes part in the topic: it gets the events of other nodes, and they get its own.
+void await_joined(const operation& op, const identity& topic, const std::function<void()>& then) {
   op.ask<std::vector<topic_report>>(op.actors().topics, std::tuple{list_atom_v, topic}, [=](const auto& found) {
     if (!found.empty() && found.front().why.code != errc::none) return op.fail(found.front().why);
     if (!found.empty() && found.front().info.joined) return then();
-    if (may_have_left && !found.empty() && found.front().in_domain && !found.front().info.here) return then();
     const auto* missing = found.empty()              ? "no member has told this node of the topic"
                           : !found.front().in_domain ? "this node is no member of the topic's domain"
                                                      : "no node of the topic has answered";
-    op.retry(operation_timeout_ms, {errc::timed_out, missing}, [=] { await_joined(op, topic, then, may_have_left); });
+    op.retry(operation_timeout_ms, {errc::timed_out, missing}, [=] { await_joined(op, topic, then); });
   });
 }
 
@@ -99,7 +95,7 @@ std::function<void(const topic_delivery&)> follower_of(const caf::strong_actor_p
     void take(const topic_delivery& item) {
       const auto* gap = item.notice && item.notice->gap ? &*item.notice->gap : nullptr;
       if (item.notice && item.notice->start) cursor = *item.notice->start;
-      if (gap && item.is_kept) cursor.pass(gap->lost.chain, gap->lost.last);
+      if (gap) cursor.pass(gap->lost.chain, gap->lost.last);
       if (item.is_causal) cursor.pass({item.publisher, item.epoch}, item.seq);
       if (gap && options.on_lost) options.on_lost(*gap);
       if (options.on_cursor) options.on_cursor(cursor);
@@ -183,18 +179,10 @@ auto untyped_topic<Mode>::publish_body(expected<bytes> body) const -> result<uni
       renew(*state_);
       return order_in_turn(*turn, mode_.self.lock(), id(), actors_protocol(), event.body);
     }
-  return perform_on_topic<unit>(
-      mode_, state_, [topic = state_, event, refusal](const operation& op, const finish<unit>& done) {
-        if (refusal.code != errc::none) return op.fail(refusal);
-        op.ask<void>(op.actors().topics, std::tuple{publish_atom_v, event}, [op, topic, done] {
-          if (topic->has_published) return done({});
-          const auto published = [topic, done] {
-            topic->has_published = true;
-            done({});
-          };
-          await_joined(op, topic->id, published, true);
-        });
-      });
+  return perform_on_topic<unit>(mode_, state_, [event, refusal](const operation& op, const finish<unit>& done) {
+    if (refusal.code != errc::none) return op.fail(refusal);
+    op.ask<void>(op.actors().topics, std::tuple{publish_atom_v, event}, [done] { done({}); });
+  });
 }
 
 template <class Mode>

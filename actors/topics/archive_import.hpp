@@ -52,6 +52,8 @@ private:
   void load_more(const identity& topic, const wanted_content& wanted, std::uint64_t token);
   void end_load(const identity& topic, const wanted_content& wanted, const error& why);
   void read_segment(const identity& topic, own_archive& archive, const shared_bytes& wire);
+  expected<internal::entry_ptr> make_entry(const identity& topic, const imported_run& run,
+                                           const shared_bytes& body) const;
   void import_run(const identity& topic, const imported_run& run, const shared_bytes& body);
 
   topic_shell& shell_;

@@ -184,10 +184,7 @@ void topic_shell::automatic_logs::give_up(const identity& topic, const identity&
 void topic_shell::automatic_logs::sweep() {
   const auto [forgotten, has_more] = shell_.machine().forget_ended_keepings(shell_.core_->services->expiry_ms());
   sweep_ms_ = has_more ? shell_.now() + keepings_sweep_ms : UINT64_MAX;
-  for (const auto& [keeping, was_last] : forgotten) {
-    if (was_last) shell_.logs_->erase_closed(keeping.topic);
-    shell_.erase_keeping(keeping);
-  }
+  for (const auto& keeping : forgotten) shell_.erase_keeping(keeping);
 }
 
 } // namespace hanse

@@ -21,7 +21,6 @@ public:
   explicit automatic_logs(topic_shell& shell) : shell_(shell) {}
 
   void note_subscription(const identity& topic, const identity& engine);
-  bool has_subscribers(const identity& topic) const { return by_topic_.contains(topic); }
 
   /// Looks soon whether an engine has cancelled its subscription, or has only stopped.
   void survey_soon();

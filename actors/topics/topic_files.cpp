@@ -9,15 +9,6 @@
 
 namespace hanse {
 
-expected<internal::kept_topic*> topic_shell::log_of_replica(const identity& topic) {
-  const auto keepings = machine().keepings(topic);
-  const auto is_own = [this](const topic_keeping& k) { return k.keeps && k.by == core_->services->self; };
-  HANSE_TRY(auto* log, std::any_of(keepings.begin(), keepings.end(), is_own) ? logs_->touch_reviewed(topic) : nullptr);
-  if (log == nullptr) return error{errc::not_found, "this node does not keep the topic"};
-  finish_burst();
-  return log;
-}
-
 expected<unit> topic_shell::take_statements(const identity& author, const std::vector<bytes>& bodies) {
   for (const auto& body : bodies) {
     topics_effects out;
@@ -32,7 +23,7 @@ expected<unit> topic_shell::take_statements(const identity& author, const std::v
 /// Without a cursor, it returns the cursor at the log's end, and then those before and after its holes, if it has any.
 /// A second cursor, after a space, says where the events end.
 expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, const std::string& cursor) {
-  HANSE_TRY(const auto* log, log_of_replica(topic));
+  HANSE_TRY(const auto* log, logs_->touch_opened(topic));
   if (cursor.empty()) {
     std::vector<bytes> held{to_bytes(to_string(log->log().tops()))};
     topic_cursor before{topic}, after{topic};
@@ -57,7 +48,7 @@ expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, co
 caf::result<std::vector<bytes>> topic_shell::take_events(const identity& topic, const identity& author,
                                                          const std::vector<bytes>& items) {
   if (machine().is_removed(topic)) return std::vector<bytes>{internal::encode_array(0U, 0U, 0U)};
-  const auto log = log_of_replica(topic);
+  const auto log = logs_->touch_opened(topic);
   const auto count = log ? (*log)->take_from_file(author, items, now()) : log.error();
   if (!count) return to_caf(count.error());
   auto promise = self_->make_response_promise<std::vector<bytes>>();
@@ -79,7 +70,7 @@ expected<unit> topic_shell::take_holdings(const identity& author, const std::str
     const auto& [tops, before, after] = cursors;
     if (machine().is_removed(tops.topic)) continue;
     logs_->note_sync_file(tops.topic);
-    if (const auto log = log_of_replica(tops.topic)) (*log)->take_holdings(author, tops, before, after);
+    if (const auto log = logs_->touch_opened(tops.topic)) (*log)->take_holdings(author, tops, before, after);
   }
   return ok();
 }

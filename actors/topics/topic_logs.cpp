@@ -3,8 +3,6 @@
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/topics/archive_import.hpp"
 #include "hanse/actors/topics/automatic_logs.hpp"
-#include "hanse/actors/topics/ended_chains.hpp"
-#include "hanse/domains/history/event_content.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -12,13 +10,12 @@
 namespace hanse {
 
 using internal::kept_topic;
-using internal::live_origin;
 
 namespace {
 
-/// How long an unused log stays open after it was offered. One replica's confirmation ends the offer, but a new replica
-/// may still want the events that the others have dropped.
-constexpr time_ms offer_min_ms = 10'000;
+/// How long an unused log stays open after it was offered or asked. One replica's confirmation ends an offer, but a new
+/// replica may still want the events that the others have dropped.
+constexpr time_ms serve_min_ms = 10'000;
 
 /// How long an unused log stays closed before it opens to drop old events. Shorter: it opens for fewer events at a
 /// time.
@@ -76,6 +73,7 @@ void topic_shell::logs::restore(const std::vector<record>& requests) {
       sweep(label.number);
     else
       closed_[label.topic].push_back(label);
+  for (const auto& [topic, of_topic] : closed_) shell_.machine().set_logged(topic, true, shell_.now());
 }
 
 void topic_shell::logs::erase(internal::log_label label) {
@@ -95,9 +93,10 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
                                        bool force) {
   if (wanted) HANSE_CHECK(shell_.available(topic));
   if (!wanted && !force && has_last_copy(topic))
-    return error{errc::permission_denied,
-                 "this node may have the topic's last log, and ending it erases the events at all members; run `hanse "
-                 "topic keep` at another member first, or use `hanse topic keep --end --force`"};
+    return error{
+        errc::permission_denied,
+        "this node may be the topic's last log replica, so ending it drops the old events for good; run `hanse "
+        "topic keep` at another member first, or use `hanse topic keep --end --force`"};
   const auto is_valid = [](std::uint64_t bound) { return bound != 0 && bound <= topic_retention::unlimited; };
   if (retention && (!is_valid(retention->age_ms) || !is_valid(retention->size_bytes)))
     return error{errc::bad_value, "a retention is at least 1, and at most topic_retention::unlimited"};
@@ -120,16 +119,9 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   }
   if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
   if (after) shell_.publishing_.make_room_for(topic);
-  const auto erased_ms = shell_.machine().erased_ms(topic);
   topics_effects out;
   HANSE_CHECK(shell_.machine().keep(topic, after, shell_.memory_.outlives_node, *shell_.core_->key, shell_.now(), out));
   shell_.perform(std::move(out));
-  // The last replica erases up to the latest event that it has had. Its own clock could reach into later events.
-  if (const auto* kept = after ? nullptr : touch(topic)) {
-    HANSE_TRY(const auto latest_ms, kept->log().latest_date());
-    const auto until_ms = std::clamp<time_ms>(std::max(erased_ms, latest_ms), 1, shell_.now() + clock_skew_max_ms);
-    update_record(topic, [until_ms](replica_record& r) { r.erased_ms = r.erased_ms != 0 ? until_ms : 0; });
-  }
   return review(topic);
 }
 
@@ -150,11 +142,6 @@ bool topic_shell::logs::has_last_copy(const identity& topic) {
       return false;
   }
   return is_replica && !shell_.machine().is_removed(topic); // even with an empty log, as others may hold events for it
-}
-
-bool topic_shell::logs::may_have_events(const identity& topic) const {
-  return open_.contains(topic) || closed_.contains(topic) ||
-         std::ranges::any_of(shell_.machine().keepings(topic), &topic_keeping::keeps);
 }
 
 /// A retention of 0 asks to remove this node's log replica.
@@ -207,7 +194,7 @@ void topic_shell::logs::record_links(const identity& topic) {
 
 /// A hole leaves the record at once, but enters it only after the logs within reach have been searched.
 void topic_shell::logs::record_holes(const identity& topic, open_log& log) {
-  if (!log.is_kept || !log.machine->is_current() || log.machine->log().is_automatic()) return; // a record is for good
+  if (!log.may_stay || !log.machine->is_current() || log.machine->log().is_automatic()) return; // a record is for good
   std::vector<chain_range> holes;
   for (const auto& hole : log.machine->holes()) holes.push_back(hole.range);
   std::pair state{log.machine->is_repairing(), std::move(holes)};
@@ -237,8 +224,7 @@ void topic_shell::logs::review_domain_later(const identity& domain) {
   review_those(requested_replicas_);
   review_those(closed_);
   for (const auto& topic : shell_.machine().topics_of(domain))
-    if (!open_.contains(topic) &&
-        (!shell_.machine().keepings(topic).empty() || shell_.automatic_logs_->has_subscribers(topic)))
+    if (!open_.contains(topic) && (!shell_.machine().keepings(topic).empty() || shell_.unlogged_.has_entries(topic)))
       review_later(topic);
 }
 
@@ -246,7 +232,12 @@ void topic_shell::logs::review_domain_later(const identity& domain) {
 internal::log_peers topic_shell::logs::company_of(const identity& topic) const {
   const auto& machine = shell_.machine_->node;
   const auto records = machine.replica_records(topic);
-  internal::log_peers peers{.near = machine.company_of(topic).near, .erased_ms = machine.erased_ms(topic)};
+  auto company = machine.is_removed(topic) ? topic_company{} : machine.company_of(topic);
+  internal::log_peers peers{.near = std::move(company.near),
+                            .has_joined = company.has_joined,
+                            .erased_ms = machine.erased_ms(topic),
+                            .holders = std::move(company.holders),
+                            .further = std::move(company.further)};
   for (const auto& k : machine.keepings(topic)) {
     if (!k.keeps) continue;
     const bool is_own = k.by == shell_.core_->services->self;
@@ -265,59 +256,69 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   auto& machine = shell_.machine();
   const auto* advert = machine.find(topic);
   const auto domain = advert ? advert->value.domain : identity{};
+  if (advert) forgotten_.erase(topic); // it has come back
   if (shell_.in_.contains(domain)) {
     start_requested_replica(topic);
     shell_.automatic_logs_->follow(topic);
   }
   record_links(topic);
-  unreviewed_.erase(topic);
-  auto peers = company_of(topic);
   std::map<identity, time_ms> statements;
   for (const auto& k : machine.keepings(topic))
     if (k.keeps) statements[k.by] = k.at_ms;
-  auto users = machine.company_of(topic);
-  std::erase(users.subscribers, topic_log_token);
-  const bool is_kept = (peers.retention || !peers.replicas.empty()) && !machine.is_removed(topic);
-  const bool is_used = peers.retention || users.has_publishers || !users.subscribers.empty();
+  const bool is_removed = machine.is_removed(topic);
+  const auto has_place = take_part(topic, statements.contains(shell_.core_->services->self) && !is_removed);
+  unreviewed_.erase(topic);
+  auto peers = company_of(topic);
+  const auto users = is_removed ? topic_company{} : machine.company_of(topic);
+  const bool may_stay = shell_.in_.contains(domain) && !machine.is_erased(topic);
+  const bool is_used = users.has_publishers || !users.subscribers.empty();
   const bool is_offered = offered_to_.contains(topic) && offered_to_.at(topic) == statements;
-  const bool opens = !open_.contains(topic);
-  if (opens) {
+  const bool is_wanted = wanted_.erase(topic) != 0;
+  if (!open_.contains(topic)) {
     erase_if_ended(topic);
-    const bool is_due = (closed_.contains(topic) && !is_offered) || shell_.unlogged_.contains(topic);
-    if (!is_kept || (!is_used && !is_due)) return ok();
-    HANSE_CHECK(open(topic, domain, peers.erased_ms));
-    peers.near = machine.company_of(topic).near;
+    const bool is_due = is_wanted || (closed_.contains(topic) && !is_offered) || shell_.unlogged_.has_entries(topic);
+    if (!may_stay || (!is_used && !is_due)) return has_place;
+    open(topic, domain, peers.erased_ms);
   }
   auto& log = open_.at(topic);
   log.recorded.reset(); // a restored node gets its last record back from others
   touched_.insert(topic);
-  log.is_kept = is_kept && log.machine->log().label().domain == domain;
-  log.is_used = is_used;
-  if (!log.is_kept) return ok();
-  peers.has_joined = users.has_joined;
+  log.may_stay = may_stay && log.machine->log().label().domain == domain;
+  const bool has_events = log.machine->log().totals().events != 0;
+  if (std::exchange(log.is_used, is_used) || (!is_offered && !statements.empty()))
+    if (has_events) log.serves_until_ms = shell_.now() + serve_min_ms;
+  if (!log.may_stay) return has_place;
   peers.is_unused = !is_used;
+  if (!is_used) peers.holders = peers.further = {}; // or else unused logs would keep each other open
   log.machine->set_peers(std::move(peers), shell_.now());
+  log.machine->set_tail_bytes(budget_.share_bytes());
   if (!is_offered) {
     log.machine->offer_to_replicas(shell_.now());
-    if (log.machine->log().totals().events != 0) log.offers_until_ms = shell_.now() + offer_min_ms;
     offered_to_[topic] = std::move(statements);
   }
-  machine.rely_on_log(topic, [this, topic](const chain_key& chain) {
-    const auto* kept = find(topic);
-    return kept ? kept->log().stored_top(chain) : 0;
-  });
-  seat_readers(topic, log, users.subscribers, opens && users.has_joined);
+  seat_readers(topic, log, users.subscribers);
+  return has_place;
+}
+
+/// A replica takes part in its topic as a subscriber does.
+expected<unit> topic_shell::logs::take_part(const identity& topic, bool is_replica) {
+  auto& machine = shell_.machine();
+  if (is_replica == replicas_.contains(topic)) return ok();
+  topics_effects out;
+  if (is_replica) {
+    HANSE_CHECK(machine.subscribe(topic, topic_log_token, shell_.now(), out));
+    replicas_.insert(topic);
+  } else {
+    machine.unsubscribe(topic, topic_log_token, shell_.now(), out);
+    replicas_.erase(topic);
+  }
+  shell_.perform(std::move(out));
   return ok();
 }
 
-expected<unit> topic_shell::logs::open(const identity& topic, const identity& domain, time_ms erased_ms) {
+void topic_shell::logs::open(const identity& topic, const identity& domain, time_ms erased_ms) {
   auto& machine = shell_.machine();
   auto& services = *shell_.core_->services;
-  const auto earlier = machine.stored_events(topic);
-  topics_effects out;
-  const auto joined =
-      machine.subscribe(topic, topic_log_token, earlier.empty() ? join_history_max : 0, shell_.now(), out);
-  if (!joined && joined.code() != errc::already_exists) return joined;
   internal::log_host host{
       topic,
       domain,
@@ -329,60 +330,36 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
       [this] { return shell_.next_epoch(); },
       [&machine, topic](const identity& publisher) { return machine.may_publish(topic, publisher); },
       [&machine, topic](const identity& node) { return machine.may_vouch(topic, node); },
-      [&machine, topic](const chain_key& chain) { return machine.mark_of(topic, chain); },
+      [&machine, topic](const identity& publisher) { return machine.has_departed(topic, publisher); },
       [&machine, domain](time_ms since_ms) { return machine.agreement_on_keepers(domain, since_ms); },
       [this] { return shell_.core_->services->clock_lead_ms(); }};
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
   std::erase_if(expiries_, [&topic](const auto& expiry) { return expiry.second == topic; });
-  open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now())});
-  open_.at(topic).machine->erase_until(erased_ms); // the multicast may still hold erased events
+  auto& log = *open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now())})
+                   .first->second.machine;
+  log.erase_until(erased_ms);
+  machine.set_logged(topic, true, shell_.now());
   shell_.archives_->import(topic);
-  for (const auto& events : {restore_unlogged(topic, *open_.at(topic).machine), earlier})
-    for (const auto& d : events) out.emplace_back(topic_deliver{d.event, d.id, of_earlier_, d.where});
-  shell_.perform(std::move(out));
-  return ok();
+  if (!shell_.unlogged_.has_entries(topic)) return;
+  for (const auto& entry : shell_.unlogged_.entries_of(topic)) log.import(entry, shell_.now());
+  after_commit(topic, [this, erasures = shell_.unlogged_.forget_entries(topic)] { shell_.write(erasures); });
 }
 
-/// Returns the events that this node has stored outside of a log. It has not stored the events of other nodes on which
-/// they depend, so those become gaps here. A replica gets them from other logs.
-std::vector<multicast_deliver> topic_shell::logs::restore_unlogged(const identity& topic, kept_topic& log) {
-  auto events = shell_.unlogged_.events_of(topic);
-  std::map<chain_key, std::uint64_t> causes;
-  const auto note = [&causes](const auto& watermark) {
-    causes[watermark.chain] = std::max(causes[watermark.chain], watermark.seq);
-  };
-  for (const auto& d : events) {
-    std::ranges::for_each(d.event.deps, note);
-    std::ranges::for_each(d.event.seen, note);
-  }
-  for (const auto& d : events) causes.erase(d.event.chain);
-  for (const auto& [chain, seq] : causes)
-    log.append_gap(internal::gap_entry({chain, 1, seq}, gap_reason::lost, shell_.now()), shell_.now());
-  return events;
-}
-
-/// `was_live`: the multicast has served the subscribers so far, with their history.
-void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const std::vector<subscriber_token>& tokens,
-                                     bool was_live) {
+void topic_shell::logs::seat_readers(const identity& topic, open_log& log,
+                                     const std::vector<subscriber_token>& tokens) {
   for (const auto token : log.machine->subscribers())
     if (!std::ranges::binary_search(tokens, token)) {
       log.machine->unsubscribe(token);
       if (const auto s = shell_.subscriptions_.find(token); s != shell_.subscriptions_.end())
-        shell_.stream_of(s->second, topic).is_logged = false;
+        s->second.streams.at(topic).is_seated = false;
     }
   for (const auto token : tokens) {
     const auto found = shell_.subscriptions_.find(token);
     if (found == shell_.subscriptions_.end()) continue;
     auto& s = found->second;
-    auto& stream = shell_.stream_of(s, topic);
-    if (stream.is_logged) continue;
-    stream.is_logged = true;
-    stream.withheld.clear(); // the log reads them again from the cursor
-    if (!stream.has_start && (was_live || !stream.cursor.marks.empty())) {
-      stream.has_start = true;
-      if (s.request.history < topic_history_max) stream.cursor.since_ms = s.began_ms;
-    }
+    auto& stream = s.streams.try_emplace(topic, topic_cursor{topic}).first->second;
+    if (std::exchange(stream.is_seated, true)) continue;
     const internal::replica_wait wait{s.request.keeper_timeout_ms, s.request.wait_for_replicas,
                                       static_cast<bool>(s.request.engine)};
     if (stream.has_start)
@@ -392,31 +369,27 @@ void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const
   }
 }
 
-void topic_shell::logs::close(const identity& topic) {
-  const auto log = std::move(open_.extract(topic).mapped());
-  timers_.erase({log.due_ms, topic});
-  closed_[topic] = log.machine->labels();
-  if (!log.is_kept) offered_to_.erase(topic);
-  if (const auto trim_ms = log.machine->log().next_trim_ms(); log.is_kept && trim_ms != UINT64_MAX)
-    expiries_.emplace(std::max(trim_ms, shell_.now() + closed_min_ms), topic);
-  return_to_multicast(topic, log.machine->log());
-  shell_.run([&](auto& out) { shell_.machine().unsubscribe(topic, topic_log_token, shell_.now(), out); });
-  review_later(topic);
-}
-
-bool topic_shell::logs::is_settled(const identity& topic) const {
-  const auto& log = open_.at(topic);
+bool topic_shell::logs::is_settled(const open_log& log) const {
   const auto& rows = log.machine->log();
   // A closed log asks for no receipts, so it would hold overdue events for the whole of the longest retention.
-  const bool needs_receipt = !log.is_used && rows.is_overdue();
-  const bool awaits_replica = rows.unsafe_own_events() != 0 || needs_receipt || log.machine->is_offering() ||
-                              shell_.now() < log.offers_until_ms;
-  const bool has_work = awaits_replica || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
-  return (!log.is_kept || !has_work) && log.machine->is_idle() && !log.run;
+  const bool has_work = log.is_used || rows.unsafe_own_events() != 0 || rows.is_overdue() ||
+                        log.machine->is_offering() || shell_.now() < log.serves_until_ms ||
+                        rows.next_trim_ms() <= shell_.now();
+  return (!log.may_stay || !has_work) && log.machine->is_idle();
 }
 
-void topic_shell::logs::close_if_unused(const identity& topic) {
-  if (open_.contains(topic) && review(topic) && !open_.at(topic).is_used && is_settled(topic)) close(topic);
+/// A log stays on the disk after its events have expired, so that a subscriber that returns gets a gap for them.
+void topic_shell::logs::close(const identity& topic) {
+  seat_readers(topic, open_.at(topic), {});
+  const auto log = std::move(open_.extract(topic).mapped());
+  const auto& rows = log.machine->log();
+  timers_.erase({log.due_ms, topic});
+  closed_[topic] = log.machine->labels();
+  if (!log.may_stay) offered_to_.erase(topic);
+  if (log.may_stay && rows.next_trim_ms() != UINT64_MAX)
+    expiries_.emplace(std::max(rows.next_trim_ms(), shell_.now() + closed_min_ms), topic);
+  if (log.may_stay && rows.tops().marks.empty() && log.machine->failure().code == errc::none) erase_closed(topic);
+  review_later(topic);
 }
 
 bool topic_shell::logs::keeps(const identity& topic) const {
@@ -424,68 +397,39 @@ bool topic_shell::logs::keeps(const identity& topic) const {
   return kept != nullptr && kept->log().label().kind == internal::log_kind::whole;
 }
 
-/// Subscribers that are behind get what the multicast still has. The rest is a gap.
-void topic_shell::logs::return_to_multicast(const identity& topic, const internal::topic_log& log) {
-  const bool is_live = !shell_.machine().is_removed(topic) && shell_.machine().company_of(topic).has_joined;
-  const auto stored = is_live ? shell_.machine().stored_events(topic) : std::vector<multicast_deliver>{};
-  for (auto& [token, s] : shell_.subscriptions_) {
-    const auto found = s.streams.find(topic);
-    if (found == s.streams.end() || !std::exchange(found->second.is_logged, false)) continue;
-    auto& stream = found->second;
-    if (!stream.has_start) continue;
-    stream = {.cursor = stream.cursor, .has_start = true, .is_resumed = true, .may_have_gap = true};
-    if (!is_live) continue;
-    auto tops = log.tops().marks;
-    const auto to = std::make_shared<const std::vector<subscriber_token>>(1, token);
-    for (const auto& d : stored) {
-      tops.erase(d.event.chain);
-      topic_deliver again{d.event, d.id, to, d.where};
-      if (stream.cursor.covers(d.event.chain, d.event.seq, d.event.published_ms))
-        stream.may_have_gap = false;
-      else
-        shell_.deliver(again);
-    }
-    for (const auto& [chain, top] : tops)
-      if (const auto watermark = stream.cursor.mark_of(chain);
-          watermark < top && (watermark != 0 || stream.cursor.since_ms == 0))
-        shell_.tell_gap(token, s, {topic, {chain, watermark + 1, top}, gap_reason::not_kept});
-  }
+void topic_shell::logs::erase_later(const identity& topic) {
+  forgotten_.insert(topic);
+  review_later(topic);
 }
 
-/// Erases the log of a topic that was removed, or whose last replica has ended. Events that no replica has got stay for
-/// a week, because the statement of a new replica may be on its way.
+/// Erases the closed log of a topic that was erased or forgotten, or that has moved to another domain.
 void topic_shell::logs::erase_if_ended(const identity& topic) {
   const auto* advert = shell_.machine().find(topic);
-  if (!advert || !shell_.in_.contains(advert->value.domain)) return;
-  const bool is_removed = shell_.machine().is_removed(topic);
-  if (is_removed && shell_.machine().was_created_again(topic)) return; // its events are those of the later topic
-  if (is_removed) {
+  const bool is_member = advert != nullptr && shell_.in_.contains(advert->value.domain);
+  if (forgotten_.erase(topic) != 0 || (is_member && shell_.machine().is_erased(topic))) {
     shell_.archives_->forget(topic);
-    shell_.unlogged_.forget(topic);
-    shell_.ended_chains_->forget(topic);
+    shell_.write(shell_.unlogged_.forget(topic));
+    erase_closed(topic);
+  } else if (is_member && closed_.contains(topic) && closed_.at(topic).front().domain != advert->value.domain) {
+    erase_closed(topic);
   }
-  const auto labels = closed_.find(topic);
-  if (labels == closed_.end()) return;
-  if (!is_removed && labels->second.front().domain == advert->value.domain) {
-    const auto ended_ms = shell_.machine().ended_ms(topic);
-    if (ended_ms == 0) return;
-    internal::topic_log log{disk(), labels->second.front()};
-    const auto passed_ms = shell_.core_->services->expiry_ms();
-    if (passed_ms < ended_ms + internal::tail_age_ms && log.load() && log.unsafe_own_events() != 0) return;
-  }
-  erase_closed(topic);
 }
 
-/// The node remembers how far its own chains had got, so that a subscriber that returns gets a gap.
 void topic_shell::logs::erase_closed(const identity& topic) {
   const auto labels = closed_.extract(topic);
   if (!labels) return;
   offered_to_.erase(topic);
-  internal::topic_log log{disk(), labels.mapped().front()};
-  if (shell_.machine().find(topic) && !shell_.machine().is_removed(topic) && log.load())
-    if (const auto date_ms = log.latest_date())
-      for (const auto& [chain, seq] : log.tops().marks) shell_.ended_chains_->note_top(topic, {chain, seq}, *date_ms);
+  note_size(topic, 0);
+  shell_.machine().set_logged(topic, false, shell_.now());
   for (const auto& label : labels.mapped()) erase(label);
+}
+
+void topic_shell::logs::note_size(const identity& topic, std::uint64_t size_bytes) {
+  if (!budget_.note_size(topic, size_bytes)) return;
+  for (const auto& [other, log] : open_)
+    if (log.may_stay) touch(other)->set_tail_bytes(budget_.share_bytes());
+  for (const auto& [other, labels] : closed_)
+    if (budget_.exceeds_share(other) && wanted_.insert(other).second) review_later(other);
 }
 
 // --- inputs ---
@@ -498,7 +442,6 @@ const kept_topic* topic_shell::logs::find(const identity& topic) const {
 kept_topic* topic_shell::logs::touch(const identity& topic) {
   const auto log = open_.find(topic);
   if (log == open_.end()) return nullptr;
-  end_run(topic, log->second);
   touched_.insert(topic);
   shell_.finish_burst();
   return log->second.machine.get();
@@ -509,64 +452,23 @@ expected<kept_topic*> topic_shell::logs::touch_reviewed(const identity& topic) {
   return touch(topic);
 }
 
-live_origin topic_shell::logs::origin_of(const topic_deliver& d) const {
-  return d.to == of_earlier_ ? live_origin::earlier : live_origin::logged;
+expected<kept_topic*> topic_shell::logs::touch_opened(const identity& topic) {
+  if (!open_.contains(topic) && wanted_.insert(topic).second) unreviewed_.insert(topic);
+  HANSE_TRY(auto* log, touch_reviewed(topic));
+  if (log == nullptr) return error{errc::not_found, "this node is not in the topic's domain"};
+  open_.at(topic).serves_until_ms = shell_.now() + serve_min_ms;
+  return log;
 }
 
-bool topic_shell::logs::fetches_body(const topic_deliver& d) const {
-  return open_.contains(d.event.topic) && d.where.parcel && origin_of(d) == live_origin::logged;
-}
-
-void topic_shell::logs::offer(const topic_deliver& d) {
-  const auto& e = d.event;
-  auto& log = open_.at(e.topic);
-  if (is_event_content(e.body.view())) return touch(e.topic)->look(shell_.now());
-  if (log.run && log.run->parcel == d.where.parcel && log.run->range.chain == e.chain &&
-      log.run->range.last + 1 == e.seq) {
-    log.run->range.last = e.seq;
-  } else {
-    touch(e.topic);
-    log.run = {{e.chain, e.seq, e.seq}, d.where.parcel, origin_of(d)};
-  }
-  if (e.body.size() > event_body_max) end_run(e.topic, log, e.body);
-}
-
-void topic_shell::logs::pass(topic_pass join) {
-  if (!open_.contains(join.event.topic)) return;
-  topic_deliver d{
-      std::move(join.event), {}, std::make_shared<const std::vector<subscriber_token>>(*of_earlier_), join.where};
-  shell_.deliver(d);
-}
-
-expected<internal::entry_ptr> topic_shell::logs::make_entry(const identity& topic, const chain_range& range,
-                                                            const std::shared_ptr<const event_parcel>& parcel,
-                                                            const shared_bytes& large) const {
-  if (large.empty()) return internal::open_entry(topic, range, parcel, {});
-  for (const auto& secret : shell_.settings_[open_.at(topic).machine->log().label().domain].secrets) {
-    HANSE_TRY(auto entry, internal::open_entry(topic, range, parcel, {large, secret}));
-    if (internal::verify_large_body(*entry)) return entry;
-  }
-  return error{errc::bad_checksum, "the publisher of a large event had a pre-shared key that this node lacks; give "
-                                   "all members the same file of keys"};
-}
-
-void topic_shell::logs::end_run(const identity& topic, open_log& log, const shared_bytes& large) {
-  const auto run = std::exchange(log.run, std::nullopt);
-  if (!run || !log.machine->log().lacks_some_of(run->range, shell_.now())) return;
-  const auto entry = make_entry(topic, run->range, run->parcel, large);
-  if (!entry) return shell_.refuse("event_refused", run->range.chain.publisher, entry.error());
-  log.machine->offer(*entry, run->origin, shell_.now());
-}
-
-void topic_shell::logs::receive(const topic_log_body& body) {
+void topic_shell::logs::receive(topic_log_body body) {
   auto* log = touch(body.topic);
-  if (!log) return shell_.ended_chains_->receive(body);
+  if (log == nullptr) {
+    for_closed_.push_back(std::move(body));
+    return shell_.finish_burst();
+  }
+  open_.at(body.topic).serves_until_ms = shell_.now() + serve_min_ms;
   if (const auto done = log->receive(body.from, body.body, shell_.now()); !done)
     shell_.refuse("topic_body_refused", body.from, done.error());
-}
-
-void topic_shell::logs::note_clock_step(time_ms step_ms) {
-  for (const auto& [topic, log] : open_) touch(topic)->note_clock_step(step_ms);
 }
 
 // --- effects ---
@@ -586,6 +488,8 @@ void topic_shell::logs::flush() {
     if (const auto done = review(topic); !done)
       shell_.core_->services->log(log_level::error, "topic_log_failed",
                                   {{"topic", to_short_string(topic)}, {"reason", to_string(done.error())}});
+  for (auto& body : std::exchange(for_closed_, {}))
+    if (touch_opened(body.topic)) receive(std::move(body));
   for (auto t = timers_.begin(); t != timers_.end() && t->first <= shell_.now(); ++t) touched_.insert(t->second);
   for (const auto& topic : std::exchange(touched_, {})) {
     const auto found = open_.find(topic);
@@ -593,9 +497,9 @@ void topic_shell::logs::flush() {
     auto& log = found->second;
     perform(topic, log);
     record_holes(topic, log);
-    if (log.is_kept && shell_.unlogged_.contains(topic)) take_unlogged(topic, log);
-    if (log.is_kept && !log.has_ended_chains) take_ended_chains(topic, log);
-    if ((!log.is_kept || !log.is_used) && is_settled(topic)) close(topic);
+    const auto& rows = log.machine->log();
+    note_size(topic, keeps(topic) && !rows.is_automatic() ? 0 : rows.totals().size_bytes);
+    if (is_settled(log)) close(topic);
   }
 }
 
@@ -603,7 +507,6 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
   auto& machine = shell_.machine();
   auto& services = *shell_.core_->services;
   const auto now = shell_.now();
-  end_run(topic, log);
   auto effects = log.machine->take_effects(now);
   timers_.erase({log.due_ms, topic});
   log.due_ms = log.machine->next_timer();
@@ -618,17 +521,17 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
   else if (log.machine->log().is_committed())
     for (const auto& f : std::exchange(log.after_next_commit, {})) f();
   topics_effects out;
+  auto& counts = shell_.notes_[topic].logged;
+  counts.repaired += effects.fetched_events;
   for (const auto& [entry, is_own, fills_hole] : effects.stored) {
-    const bool is_live = is_own || (!entry->gap && entry->events.back().published_ms + internal::tail_age_ms > now);
-    machine.follow_log(topic, {entry->range, is_live ? entry->parcel : nullptr, entry->places, is_own}, now, out);
+    counts.delivered += entry->events.size();
+    counts.published += is_own ? entry->events.size() : 0;
+    machine.note_logged(topic, {entry->range.chain, entry->range.last});
+    if (is_own && entry->parcel) machine.broadcast(topic, entry->parcel->wire, now, out);
   }
-  // A node that has no log of the topic yet learns from the multicast's join which old events it need not wait for.
-  if (log.machine->is_current() && !std::exchange(log.has_told_heads, true))
-    for (const auto& [chain, head] : log.machine->log().heads())
-      if (const auto seq = std::min(head, log.machine->log().stored_top(chain)); seq != 0)
-        machine.follow_log(topic, {{chain, seq, seq}}, now, out);
+  for (const auto& proof : effects.forks) machine.report_fork(topic, proof, out);
   if (!effects.stored.empty()) machine.flush(now, out);
-  for (const auto& m : effects.messages) machine.tell_log(m.to, topic, m.body, out);
+  for (const auto& m : effects.messages) topics::tell_log(m.to, topic, m.body, out);
   for (auto& fault : effects.faults) out.emplace_back(std::move(fault));
   for (const auto& [event, why] : effects.warnings)
     services.log(log_level::warning, event, {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
@@ -637,34 +540,6 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
     for (const auto token : log.machine->subscribers()) shell_.readable_.insert(token);
   shell_.perform(std::move(out));
   for (const auto& [done, outcome] : effects.outcomes) done(outcome);
-}
-
-/// Other nodes may still have events that this one has published outside of a log. The rest of them becomes a gap.
-void topic_shell::logs::take_unlogged(const identity& topic, open_log& log) {
-  auto& kept = *log.machine;
-  if (!log.has_taken_unlogged) {
-    if (!kept.has_caught_up(shell_.now()) || shell_.contents_.waiting(topic) != 0) return;
-    touch(topic);
-    for (const auto& gap : shell_.unlogged_.gaps_of(topic)) kept.append_gap(gap, shell_.now());
-    kept.offer_to_replicas(shell_.now());
-    log.has_taken_unlogged = true;
-  } else if (kept.log().is_committed()) {
-    shell_.unlogged_.forget(topic);
-    log.has_taken_unlogged = false;
-  }
-}
-
-/// A durable subscriber may resume from a time when nobody kept the topic. It gets a gap for the chains of this node
-/// that have ended since, as far as no log has them.
-void topic_shell::logs::take_ended_chains(const identity& topic, open_log& log) {
-  if (!log.machine->has_caught_up(shell_.now()) || shell_.unlogged_.contains(topic)) return;
-  log.has_ended_chains = true;
-  const auto is_chosen = [](const topic_keeping& k) { return k.keeps && !is_automatic(k.retention); };
-  const auto gaps = shell_.ended_chains_->gaps_of(topic);
-  if (gaps.empty() || std::ranges::any_of(shell_.machine().keepings(topic), is_chosen)) return;
-  for (const auto& gap : gaps)
-    touch(topic)->append_gap(internal::gap_entry(gap.range, gap_reason::not_kept, gap.stored_ms), shell_.now());
-  log.machine->offer_to_replicas(shell_.now());
 }
 
 bool topic_shell::logs::hand_over() {
@@ -679,9 +554,7 @@ bool topic_shell::logs::are_committed() const {
 
 std::uint64_t topic_shell::logs::events_only_in_memory() const {
   std::uint64_t events = 0;
-  for (const auto& [topic, log] : open_)
-    events +=
-        shell_.memory_.outlives_node ? log.machine->log().uncommitted_events() : log.machine->log().unsafe_own_events();
+  for (const auto& [topic, log] : open_) events += log.machine->events_only_in_memory();
   return events;
 }
 
@@ -699,6 +572,7 @@ void topic_shell::logs::describe(const identity& topic, topic_report& report) co
   report.is_copying = report.kept && (!kept || !kept->has_caught_up(shell_.now()) || kept->is_repairing());
   if (!kept) return;
   const auto& log = kept->log();
+  report.info.multicast.pending = kept->early_events();
   report.holds_overdue_events = log.is_overdue();
   std::uint64_t lost = 0;
   for (const auto& hole : kept->holes()) lost += hole.range.last - hole.range.first + 1;

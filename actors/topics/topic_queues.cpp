@@ -1,5 +1,5 @@
 // The events that wait for subscribers, and their bound on memory. If the queues are full, the longest ones lose their
-// oldest events of the multicast. Events of a log are never dropped; the log is just not read. See topic_shell.hpp.
+// oldest unreliable events. Events of a log are never dropped; the log is just not read. See topic_shell.hpp.
 #include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 
@@ -27,11 +27,8 @@ bool topic_shell::paces_listeners() const {
 }
 
 void topic_shell::enqueue(std::uint64_t token, subscription& s, topic_delivery item) {
-  if (s.listener && s.events.empty() && s.dropped.empty() &&
-      (s.unanswered == 0 || item.is_kept || !paces_listeners())) {
-    if (s.request.takes_notices) unread::note_taken(s, item);
+  if (s.listener && s.events.empty() && (s.unanswered == 0 || item.is_kept || !paces_listeners()))
     return to_listeners_[token].push_back(std::move(item));
-  }
   const auto size = item.body.size();
   const bool is_counted = size >= shared_body_min && body_holders_[item.body.view().data()]++ != 0;
   queued_bytes_ += sizeof item + (is_counted ? 0 : size);
@@ -47,7 +44,6 @@ void topic_shell::enqueue(std::uint64_t token, subscription& s, topic_delivery i
 topic_delivery topic_shell::dequeue(subscription& s, const std::deque<topic_delivery>::iterator& item) {
   auto taken = std::move(*item);
   s.events.erase(item);
-  if (s.request.takes_notices) unread::note_taken(s, taken);
   const auto size = taken.body.size();
   const auto holders = size >= shared_body_min ? body_holders_.find(taken.body.view().data()) : body_holders_.end();
   const bool stays = holders != body_holders_.end() && --holders->second != 0;
@@ -57,15 +53,11 @@ topic_delivery topic_shell::dequeue(subscription& s, const std::deque<topic_deli
   return taken;
 }
 
-/// Returns false if the subscription has no event of the multicast.
+/// Returns false if the subscription has no unreliable event.
 bool topic_shell::drop_oldest(subscription& s) {
   const auto oldest = std::ranges::find_if(s.events, [](const auto& e) { return !e.is_kept && !e.notice; });
   if (oldest == s.events.end()) return false;
-  const auto e = dequeue(s, oldest);
-  if (s.request.takes_notices && e.is_causal) {
-    const chain_range event{{e.publisher, e.epoch}, e.seq, e.seq};
-    s.dropped.try_emplace({e.topic, event.chain}, event).first->second.last = event.last;
-  }
+  dequeue(s, oldest);
   ++s.missed;
   return true;
 }
@@ -84,8 +76,7 @@ void topic_shell::shorten_queues() {
 }
 
 /// Returns how many bytes to read from a log for this subscriber. In the last half of the capacity, the node does not
-/// read ahead. In the last quarter, it first ends the idle subscriptions that read only logs, because their cursors
-/// lose nothing. Other idle ones lose their oldest events, and get gaps.
+/// read ahead. In the last quarter, it first ends the idle subscriptions, because their cursors lose nothing.
 std::size_t topic_shell::room_to_read(subscription& s) {
   if (s.bytes > topic_answer_bytes_max || s.events.size() > topic_fetch_events_max / 8) return 0;
   if (s.listener || queued_bytes_ < queued_bytes_max() / 2)
@@ -99,13 +90,7 @@ std::size_t topic_shell::room_to_read(subscription& s) {
   if (is_full()) send_events();
   for (auto next = subscriptions_.begin(); next != subscriptions_.end() && is_full();) {
     auto& [token, other] = *next++;
-    if (other.events.empty() || is_active(other)) continue;
-    if (std::ranges::all_of(other.streams, [](const auto& entry) { return entry.second.is_logged; })) {
-      unsubscribe(token);
-      continue;
-    }
-    while (is_full() && drop_oldest(other)) {
-    }
+    if (!other.events.empty() && !is_active(other)) unsubscribe(token);
   }
   return is_full() ? 0 : 1;
 }

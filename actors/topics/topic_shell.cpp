@@ -8,7 +8,6 @@
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/actors/topics/archive_import.hpp"
 #include "hanse/actors/topics/automatic_logs.hpp"
-#include "hanse/actors/topics/ended_chains.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/topic_view.hpp"
 
@@ -24,8 +23,7 @@ topic_shell::topic_shell(pointer self, std::shared_ptr<node_core> core, domain_a
                          std::shared_ptr<topic_machine> machine, topic_memory memory)
     : self_(self), core_(std::move(core)), domains_(std::move(domains)), blocks_(std::move(blocks)),
       machine_(std::move(machine)), memory_(std::move(memory)), logs_(std::make_unique<logs>(*this)),
-      archives_(std::make_unique<archive_import>(*this)), automatic_logs_(std::make_unique<automatic_logs>(*this)),
-      ended_chains_(std::make_unique<ended_chains>(*this)) {
+      archives_(std::make_unique<archive_import>(*this)), automatic_logs_(std::make_unique<automatic_logs>(*this)) {
   compat::ignore_stray_errors(self_);
   internal::supervise(core_->services, self_, "the topics");
 }
@@ -49,7 +47,6 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         finish_burst();
       },
       [this](link_up_atom, const identity& peer) {
-        ended_chains_->note_link(peer);
         run([&](auto& out) { machine().peer_up(peer, now(), out); });
         finish_burst();
       },
@@ -65,6 +62,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](learn_atom, const std::vector<bytes>& adverts) { return learn(adverts); },
       [this](claim_atom, const std::vector<bytes>& adverts) { renew(adverts); },
       [this](remove_atom, const identity& topic, bool force) { return remove(topic, force); },
+      [this](remove_atom, const std::vector<bytes>& removals) { return once_stored(erase(removals)); },
       [this](publish_atom, topic_publication& p) -> caf::result<void> {
         caf::typed_response_promise<void> promise;
         done_function answer;
@@ -149,11 +147,12 @@ void topic_shell::start() {
       refuse("topic_not_restored", {}, done.error());
       if (done.code() == errc::clock_skew) write(topic_replica_table, std::move(r.key), {});
     }
-  unread_.restore(std::exchange(memory_.unread, {}));
   archives_->restore(std::exchange(memory_.archives, {}));
   logs_->restore(std::exchange(memory_.kept, {}));
-  unlogged_.restore(std::exchange(memory_.unlogged, {}), std::exchange(memory_.parcels, {}));
-  ended_chains_->restore(std::exchange(memory_.chains, {}));
+  for (const auto& row : std::exchange(memory_.unlogged, {}))
+    if (const auto done = unlogged_.restore(row, core_->services->self, core_->services->expiry_ms()); !done)
+      refuse("topic_not_restored", {}, done.error());
+  write(unlogged_.take_expired());
   std::erase_if(out, [this](const auto& effect) { // these adverts are stored already
     const auto* advert = std::get_if<topic_known>(&effect);
     if (advert) known(advert->advert);
@@ -183,7 +182,6 @@ void topic_shell::receive(inbound& in, topics_effects& out) {
 void topic_shell::perform(topics_effects effects) {
   for (auto* observer : core_->services->observers()) observer->performs(machine(), effects);
   std::vector<post> posts;
-  std::vector<identity> joined;
   for (auto& effect : effects) {
     if (auto* m = std::get_if<peer_message>(&effect)) {
       const auto domain = machine().domain_of(m->body);
@@ -193,12 +191,11 @@ void topic_shell::perform(topics_effects effects) {
       p.message.routing.domain = carrier_of(*domain);
       posts.push_back(std::move(p));
     } else if (auto* d = std::get_if<topic_deliver>(&effect)) {
-      if (std::ranges::count(joined, d->event.topic) != 0) note_replayed(*d); // the history follows the join
-      deliver(*d);
-    } else if (auto* p = std::get_if<topic_pass>(&effect)) {
-      logs_->pass(std::move(*p));
-    } else if (const auto* l = std::get_if<topic_log_body>(&effect)) {
-      logs_->receive(*l);
+      deliver(std::move(*d));
+    } else if (const auto* p = std::get_if<topic_parcel>(&effect)) {
+      if (auto* log = logs_->touch(p->topic)) log->offer(*p, now());
+    } else if (auto* l = std::get_if<topic_log_body>(&effect)) {
+      logs_->receive(std::move(*l));
     } else if (const auto* v = std::get_if<topic_review>(&effect)) {
       if (v->record) write(topic_replica_table, statement_key(v->record->value), v->record->wire);
       logs_->review_later(v->topic);
@@ -213,11 +210,7 @@ void topic_shell::perform(topics_effects effects) {
       take_ruling(std::move(*r));
     } else if (auto* j = std::get_if<topic_joined>(&effect)) {
       core_->services->log(log_level::debug, "topic_joined", {{"topic", to_short_string(j->topic)}});
-      joined.push_back(j->topic);
-      for (const auto token : machine().company_of(j->topic).subscribers) place_subscription(token, effects);
       core_->changes->raise();
-    } else if (auto* g = std::get_if<topic_gap>(&effect)) {
-      lose_events(*g);
     } else if (auto* f = std::get_if<topic_forked>(&effect)) {
       notes_[f->topic].forked.insert(f->publisher);
       core_->changes->raise();
@@ -244,15 +237,11 @@ void topic_shell::finish_burst() {
 
 void topic_shell::flush() {
   flush_sent_ = false;
-  follow_clock();
   automatic_logs_->flush();
   publishing_.release_early();
   run([this](auto& out) { machine().flush(now(), out); });
-  unlogged_.flush();
-  ended_chains_->flush();
   logs_->flush();
   read_logs();
-  publishing_.collect_receipts();
   publishing_.keep_spare_places();
   for (auto& [domain, roster] : machine().take_rosters())
     if (carrier_of(domain) == domain)
@@ -262,27 +251,15 @@ void topic_shell::flush() {
   schedule();
 }
 
-/// A subscriber skips the events that are dated before its beginning. If this node's clock was behind when it dated
-/// them, its logs announce that.
-void topic_shell::follow_clock() {
-  const auto before_ms = std::exchange(boot_time_ms_, core_->services->boot_time_ms());
-  if (boot_time_ms_ - before_ms < static_cast<std::int64_t>(clock_skew_max_ms / 2)) return;
-  const auto step_ms = static_cast<time_ms>(boot_time_ms_ - before_ms);
-  for (auto& [token, s] : subscriptions_) s.clock_steps_ms += step_ms;
-  logs_->note_clock_step(step_ms);
-}
-
 void topic_shell::tick() {
   run([this](auto& out) { machine().tick(now(), out); });
   let_idle_go();
-  unread_.expire();
   flush();
 }
 
 void topic_shell::schedule() {
-  auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer().value_or(UINT64_MAX),
-                        logs_->next_timer(), unlogged_.next_timer(), automatic_logs_->next_timer(),
-                        ended_chains_->next_timer(), unread_.next_timer(), idle_check_ms_});
+  const auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer(),
+                              logs_->next_timer(), automatic_logs_->next_timer(), idle_check_ms_});
   timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
              [this] { tick(); });
 }
@@ -290,21 +267,18 @@ void topic_shell::schedule() {
 /// Stops the actor as soon as the events that were published here are on the disk, and another node has them.
 void topic_shell::stop() {
   flush();
-  unread_.save();
   subscriptions_.clear();
   hand_over(now() + topic_hand_over_ms);
 }
 
 void topic_shell::hand_over(time_ms until) {
-  const bool awaits_replica = logs_->hand_over();
+  const bool awaits_receipt = logs_->hand_over();
   flush();
   std::uint64_t events = publishing_.waiting();
-  run([&](auto& out) { events += machine().hand_over(now(), out); });
-  if ((events > 0 || awaits_replica || !logs_->are_committed()) && now() < until) {
+  if ((events > 0 || awaits_receipt || !logs_->are_committed()) && now() < until) {
     self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
     return;
   }
-  unlogged_.save_all_events();
   events += logs_->events_only_in_memory();
   if (events > 0)
     core_->services->log(log_level::warning, "events_not_handed_over",
@@ -326,7 +300,6 @@ void topic_shell::count_drops() {
         continue;
       }
       const auto& is = info->multicast;
-      if (auto* log = is.pending != 0 ? logs_->touch(topic) : nullptr) log->look(now());
       auto& was = notes_[topic].counted;
       const auto report = [&](std::uint64_t before, std::uint64_t after, errc code, const char* reason) {
         const auto count = after < before ? after : after - before;
@@ -340,9 +313,6 @@ void topic_shell::count_drops() {
       report(was.unauthorised, is.unauthorised, errc::permission_denied, "events of a publisher that may not publish");
       report(was.invalid, is.invalid, errc::bad_signature, "malformed or forged events");
       report(was.forked, is.forked, errc::untrusted, "events of a publisher that has forked");
-      report(was.refused, is.refused, errc::rate_limited, "requests for repair beyond a member's share");
-      report(was.dropped, is.dropped, errc::queue_full,
-             "events that exceeded the quota for waiting, or fit no earlier event");
       was = is;
     }
 }
@@ -379,6 +349,7 @@ void topic_shell::write(std::string_view table, bytes key, bytes value) {
 }
 
 void topic_shell::write(std::vector<record> records) {
+  if (records.empty()) return;
   compat::request(self_, core_->store, caf::infinite, write_atom_v, std::move(records))
       .then([] {}, [](const caf::error&) {}); // the store stops the node
 }
@@ -435,14 +406,7 @@ void topic_shell::forget(const topic_advert& advert) {
   compat::anon_send(core_->router, claim_atom_v, topic, std::string{}, caf::strong_actor_ptr{});
   write({{std::string{topic_advert_table}, to_bytes(topic.wire()), {}},
          {std::string{topic_ruling_table}, ruling_key(advert), {}}});
-  if (unlogged_.contains(topic))
-    core_->services->log(log_level::warning, "unlogged_events_forgotten",
-                         {{"topic", to_short_string(topic)},
-                          {"reason", "this node has used too many topics while a member was out of touch; "
-                                     "if that member keeps the topic, its subscribers get no gap for these events"}});
-  unlogged_.forget(topic);
-  ended_chains_->forget(topic);
-  unread_.forget(topic);
+  logs_->erase_later(topic);
   notes_.erase(topic);
 }
 
@@ -469,14 +433,24 @@ caf::result<void> topic_shell::learn(const std::vector<bytes>& adverts) {
 
 /// Answers when the removal is durable.
 caf::result<void> topic_shell::remove(const identity& topic, bool force) {
-  if (!force && !machine().is_removed(topic) && logs_->may_have_events(topic))
-    return to_caf(error{errc::permission_denied, "the topic has a log, and removing it erases its events at all "
-                                                 "members; to do that, use `hanse topic remove --force`"});
+  if (!force && !machine().is_removed(topic) && std::ranges::any_of(machine().keepings(topic), &topic_keeping::keeps))
+    return to_caf(error{errc::permission_denied,
+                        "the topic has a log replica, and nobody can read its events after the "
+                        "removal; to remove it all the same, use `hanse topic remove --force`"});
   topics_effects out;
   if (const auto done = machine().remove(topic, *core_->key, now(), out); !done) return to_caf(done.error());
   perform(std::move(out));
   finish_burst();
   return once_stored(ok());
+}
+
+expected<unit> topic_shell::erase(const std::vector<bytes>& removals) {
+  for (const auto& removal : removals) {
+    topics_effects out;
+    HANSE_CHECK(machine().erase(removal, now(), out));
+    perform(std::move(out));
+  }
+  return ok();
 }
 
 void topic_shell::take_ruling(topic_ruled ruled) {
@@ -485,7 +459,6 @@ void topic_shell::take_ruling(topic_ruled ruled) {
   core_->changes->raise();
   logs_->review_later(r.topic);
   if (r.verdict != topic_verdict::removed) return;
-  unread_.forget(r.topic);
   core_->services->log(log_level::warning, "topic_removed",
                        {{"topic", to_short_string(r.topic)}, {"by", to_short_string(r.by)}});
 }
@@ -517,8 +490,10 @@ std::vector<topic_report> topic_shell::reports(const std::vector<identity>& topi
     if (const auto n = notes_.find(topic); n != notes_.end()) {
       r.forked.assign(n->second.forked.begin(), n->second.forked.end());
       r.lost = n->second.lost;
+      r.info.multicast.published += n->second.logged.published;
+      r.info.multicast.delivered += n->second.logged.delivered;
+      r.info.multicast.repaired = n->second.logged.repaired;
     }
-    r.awaiting_content = contents_.waiting(topic);
     logs_->describe(topic, r);
     all.push_back(std::move(r));
   }
@@ -560,17 +535,14 @@ identity topic_shell::carrier_of(const identity& domain) const {
 }
 
 void topic_shell::leave_domains(const std::set<identity>& left) {
-  topics_effects out;
   for (const auto& domain : left) {
     if (!left.contains(carrier_of(domain))) continue;
     logs_->review_domain_later(domain);
-    machine().domain_left(domain, now(), out);
+    machine().domain_left(domain);
     for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);
     in_.erase(domain);
     settings_.erase(domain);
   }
-  perform(std::move(out));
-  send_events();
 }
 
 void topic_shell::take_domain(const identity& domain, const domain_report& carrier,

@@ -1,4 +1,4 @@
-// What enters the log of a kept topic, and its commits. log_exchange.cpp talks to other logs.
+// What enters the log of a topic, and its commits. log_exchange.cpp talks to other logs.
 #include "hanse/domains/history/internal/kept_topic.hpp"
 
 #include <algorithm>
@@ -12,7 +12,9 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms early_retry_ms = 250;
-constexpr time_ms early_entry_ttl_ms = 60'000;
+/// How long an event waits for its past: if its sender has no log to ask, if all logs can be asked, and while one is
+/// away or has yet to answer.
+constexpr time_ms unlogged_patience_ms = 1000, reachable_patience_ms = 30'000, absent_patience_ms = 600'000;
 constexpr time_ms drop_warning_pause_ms = 60'000;
 constexpr time_ms timer_delay_max_ms = 60'000; ///< a later timer shows that the node has slept
 /// How long expiry waits for further members, because the first one that answers may have been away, too.
@@ -76,11 +78,12 @@ log_batch kept_topic::read(std::uint64_t token, std::size_t bytes_max, time_ms n
   return batch ? *std::move(batch) : log_batch{};
 }
 
-// --- events from the multicast ---
+// --- events from other nodes ---
 
 /// Whether a tail holds all that it may for absent replicas.
 bool kept_topic::is_full() const {
-  return log_->label().kind == log_kind::tail && log_->totals().size_bytes > unkept_bytes_max(context_.host);
+  return log_->label().kind == log_kind::tail &&
+         log_->totals().size_bytes > context_.tail_bytes + unkept_bytes_max(context_.host);
 }
 
 bool kept_topic::has_capacity() const {
@@ -97,71 +100,98 @@ void kept_topic::import(const entry_ptr& entry, time_ms now) {
   if (import_ == import_stage::remote) last_fetched_ = {identity{}, {entry->range.chain, entry->range.last}};
 }
 
-void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
-  if (!publishing_.is_open(gap->range.chain)) survives(log_->append(gap, now));
+/// The events of a publisher that has forked still enter, because others may depend on them.
+bool kept_topic::append(const entry_ptr& entry, time_ms now) {
+  if (auto fork = log_->fork_with(*entry); fork && *fork) context_.out.forks.push_back(**std::move(fork));
+  if (!early_.empty()) early_ms_ = now;
+  return survives(log_->append(entry, now));
 }
 
-/// Returns false if the entry has to wait. No log will supply the past of an event from before the keeping. That
-/// past becomes a gap, as far as the multicast has passed it.
+/// Nobody can know more of a chain than the node that still appends to it.
+void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
+  if (!publishing_.is_open(gap->range.chain)) append(gap, now);
+}
+
+time_ms kept_topic::patience_for(const early_entry& e) const {
+  const auto& peers = context_.peers;
+  if (peers.replicas.empty() && !peers.has_log(e.from)) return unlogged_patience_ms;
+  const bool is_fetching = fetch_.next_timer() != UINT64_MAX;
+  return peers.further.empty() && peers.replicas.empty() && !is_fetching ? reachable_patience_ms : absent_patience_ms;
+}
+
+/// Returns false if the entry has to wait. When its past does not come, the earlier events of its chain become a hole.
+/// Other chains stay as they are, because an invented dependency must not silence their publishers.
 bool kept_topic::place(const early_entry& e, time_ms now) {
   const auto& entry = *e.entry;
-  if (!log_->lacks_some_of(entry.range, now)) return true;
-  if (e.origin == live_origin::earlier ? is_paused() : !has_capacity() || is_full()) return false;
-  if (!log_->fits(entry)) {
-    if (e.origin == live_origin::logged) return false;
-    for (const auto& [chain, seq] : entry.needs) {
-      const auto top = log_->tops().mark_of(chain), last = std::min(seq, context_.host.live_watermark(chain));
-      if (top < last)
-        append_gap(gap_entry({chain, top + 1, last}, top == 0 ? gap_reason::not_kept : gap_reason::lost, now), now);
-    }
+  const bool is_overdue = now >= std::max(e.came_ms, context_.fetched_ms) + patience_for(e);
+  if (log_->lacks_some_of(entry.range, now)) {
+    if (is_overdue && !context_.peers.replicas.empty()) return true; // a replica brings it later
+    if (!has_capacity() || is_full() || (!is_overdue && !log_->fits(entry))) return false;
   }
-  survives(log_->append(e.entry, now));
+  append(e.entry, now);
   return true;
 }
 
-/// An event that does not fit into the queue is fetched later.
-void kept_topic::offer(entry_ptr entry, live_origin origin, time_ms now) {
-  early_entry e{std::move(entry), origin, now};
-  if (failure_.code != errc::none || place(e, now)) return;
+/// The sender's log has what the parcel lacks: its past, or a large body. It also has what the queue has no room for.
+void kept_topic::offer(const topic_parcel& live, time_ms now) {
+  if (failure_.code != errc::none || context_.peers.is_unused) return;
+  const auto& [chain, first, last] = live.range;
+  const auto entry = open_entry(context_.host.topic, live.range, live.parcel, {});
+  // If this log has skipped the chain on a false word, the request shows that to the publisher.
+  if (!entry || log_->last_missing(chain, now) >= last) fetch_.add(live.from, now);
+  const early_entry e{entry ? *entry : nullptr, live.from, now};
+  if (entry && place(e, now)) return;
+  note_ahead(live.from, {chain, last}, now);
   look(now);
-  if (early_bytes_ > context_.host.limits.held_event_bytes.size()) return;
+  if (!entry || early_bytes_ > context_.host.limits.held_event_bytes.size()) return;
   early_bytes_ += e.entry->size();
-  early_.push_back(std::move(e));
+  early_.push_back(e);
   early_ms_ = std::min(early_ms_, now + early_retry_ms);
 }
 
 void kept_topic::place_early(time_ms now) {
   if (now < early_ms_) return;
-  for (auto& e : std::exchange(early_, {})) {
-    if (place(e, now) || (e.origin == live_origin::logged && now >= e.came_ms + early_entry_ttl_ms))
-      early_bytes_ -= e.entry->size();
-    else
-      early_.push_back(std::move(e));
-  }
-  early_ms_ = early_.empty() ? UINT64_MAX : now + early_retry_ms;
+  const auto before = early_.size();
+  std::erase_if(early_, [&](const early_entry& e) {
+    const bool is_placed = place(e, now);
+    if (is_placed) early_bytes_ -= e.entry->size();
+    return is_placed;
+  });
+  early_ms_ = early_.empty() ? UINT64_MAX : early_.size() < before ? now : now + early_retry_ms;
+}
+
+std::size_t kept_topic::early_events() const {
+  std::size_t events = 0;
+  for (const auto& e : early_) events += e.entry->events.size();
+  return events;
 }
 
 // --- keeping ---
+
+void kept_topic::set_tail_bytes(std::uint64_t size_bytes) {
+  if (std::exchange(context_.tail_bytes, size_bytes) != size_bytes) follow_role();
+}
 
 void kept_topic::follow_role() {
   const auto& retention = context_.peers.retention;
   if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) {
     log_->set_kind(kind);
     if (retention) readers_.begin_copying();
+    context_.has_caught_up = false;
     context_.is_repairing |= retention && log_->has_gaps(); // a subscriber may come before `repair_holes`
   }
   std::vector<topic_retention> others;
   for (const auto& [node, has_disk] : context_.peers.replicas)
     if (const auto theirs = context_.peers.retention_of(node)) others.push_back(*theirs);
-  const topic_retention of_tail{tail_age_ms, context_.host.limits.kept_event_bytes.size()};
   const auto is_shorter = [&retention](const topic_retention& other) {
     return retention && other != *retention && other.age_ms <= retention->age_ms &&
            other.size_bytes <= retention->size_bytes;
   };
   // A log that keeps longer than all others holds nothing for them. Any other log leaves a quarter of its capacity for
   // new events, so that publishers go on while any replica takes them.
-  const auto reserve_bytes = std::ranges::all_of(others, is_shorter) ? 0 : unkept_bytes_max(context_.host) / 4 * 3;
-  log_->set_retention(retention.value_or(of_tail), others, reserve_bytes);
+  const auto reserve_bytes = (retention ? 0 : context_.tail_bytes) + unkept_bytes_max(context_.host) / 4 * 3;
+  log_->set_retention(retention.value_or(topic_retention{tail_age_ms, context_.tail_bytes}), others,
+                      std::ranges::all_of(others, is_shorter) ? 0 : reserve_bytes);
   log_->erase_until(context_.peers.erased_ms);
 }
 
@@ -190,6 +220,8 @@ void kept_topic::submit(time_ms now) {
   log_writes writes;
   const bool was_overdue = log_->is_overdue();
   if (context_.host.clock_lead_ms) log_->set_clock_lead(context_.host.clock_lead_ms());
+  if (!context_.peers.retention && log_->totals().size_bytes > context_.tail_bytes)
+    context_.host.limits.kept_event_bytes.note_reached();
   survives(log_->trim(now));
   if (log_->is_overdue() && !was_overdue) look(now);
   if (const auto dropped = now >= warning_ms_ ? log_->take_forced_drops() : 0; dropped != 0) {
@@ -197,7 +229,7 @@ void kept_topic::submit(time_ms now) {
     context_.out.forced_drops += dropped;
     context_.out.warnings.emplace_back(
         "topic_events_dropped",
-        error{errc::table_full, "this node has run out of room for " + std::to_string(dropped) +
+        error{errc::table_full, "this node has run out of space for " + std::to_string(dropped) +
                                     " events that the log replica with the longest retention has not confirmed; start "
                                     "that replica, or see `hanse topic show`"});
   }
@@ -231,7 +263,8 @@ log_effects kept_topic::take_effects(time_ms now) {
     place_early(now);
     if (!is_paused()) {
       repair_holes(now);
-      if (has_caught_up(now) && !is_repairing()) readers_.note_caught_up(now);
+      const bool had_caught_up = std::exchange(context_.has_caught_up, has_caught_up(now) && !is_repairing());
+      if (context_.has_caught_up && !had_caught_up) readers_.note_caught_up(now);
       survives(readers_.ask(now));
       publishing_.seal(*log_, now);
     }

@@ -1,7 +1,5 @@
-// How the log of a kept topic is reconciled with others: whom it asks and when, and what it answers.
+// How the log of a topic is reconciled with others: whom it asks and when, and what it answers.
 #include "hanse/domains/history/internal/kept_topic.hpp"
-
-#include "hanse/protocols/topics/multicast_control.hpp"
 
 #include <algorithm>
 
@@ -10,19 +8,28 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms poll_pause_min_ms = 1000, poll_pause_max_ms = 320'000; ///< it doubles while nothing happens
-constexpr time_ms live_lead_ms = 200; ///< how long the multicast may take to bring what another log has
+constexpr time_ms live_lead_ms = 200; ///< how long the dissemination may take to bring what another log has
+/// For five minutes after a change, polls stay this frequent while a log is away, to find the end of a partition.
+constexpr time_ms partition_pause_ms = 10'000, partition_watch_ms = 300'000;
+constexpr std::size_t announced_heads_max = 4, announced_to_max = 2;
+constexpr std::size_t copied_events_max = 1024; ///< a tail that is further behind may skip
 constexpr time_ms receipt_pause_ms = 2;
 constexpr std::size_t ahead_watermarks_max = 16;
 constexpr std::size_t first_partners_max = 3;
 constexpr std::size_t deferred_asks_max = 64;
 constexpr std::size_t served_bytes_per_second = 64 << 20; ///< to each member
 
+/// Without a replica, a tail skips only what was before its subscribers.
+bool needs_all_events(const log_peers& peers, const log_readers& readers) {
+  return peers.retention || (peers.replicas.empty() && (readers.is_current() || readers.has_positions()));
+}
+
 } // namespace
 
 // --- whom to ask ---
 
 /// A replica asks all new neighbours, because any of them may hold events for it. A tail asks a few, and only replicas
-/// while one is near.
+/// while one is near. Otherwise it also asks each holder, because a holder does not come by itself.
 void kept_topic::set_peers(log_peers peers, time_ms now) {
   const auto before = std::exchange(context_.peers, std::move(peers));
   const auto& c = context_.peers;
@@ -35,18 +42,20 @@ void kept_topic::set_peers(log_peers peers, time_ms now) {
     if (is_new && (c.retention || (met.size() < first_partners_max && (is_replica(node) || !has_near_replica))))
       met.push_back(node);
   }
+  for (const auto& node : c.holders)
+    if (!has_near_replica && !std::ranges::contains(before.holders, node)) met.push_back(node);
   for (const auto& node : met) {
     fetch_.wake(node, now);
     repair_.search_again(node, now);
   }
   if (!met.empty()) may_skip_ = true;
   if (!met.empty() || c.replicas != before.replicas || c.facts != before.facts || c.erased_ms != before.erased_ms ||
-      c.near != before.near)
+      c.near != before.near || c.has_joined != before.has_joined)
     readers_.wake(met, now);
   // An operator who shortens the retention wants events to go, whether or not another member is in reach.
   if (c.retention && before.retention && c.retention->age_ms < before.retention->age_ms) absence_.reset();
   follow_role();
-  if (c.replicas != before.replicas || c.has_joined != before.has_joined)
+  if (c.replicas != before.replicas || c.has_joined != before.has_joined || c.further != before.further)
     poll_soon(met.empty() ? 0 : live_lead_ms, now);
   if (c.is_unused && !before.is_unused) {
     offer_unconfirmed();
@@ -61,6 +70,7 @@ time_ms kept_topic::busy_pause_ms() const {
 
 void kept_topic::poll_soon(time_ms delay_ms, time_ms now) {
   poll_pause_ms_ = 0;
+  changed_ms_ = now;
   poll_ms_ = std::min(poll_ms_, now + delay_ms);
 }
 
@@ -69,7 +79,7 @@ void kept_topic::look(time_ms now) {
 }
 
 void kept_topic::note_ahead(const identity& node, const chain_mark& watermark, time_ms now) {
-  if (watermark.seq <= log_->tops().mark_of(watermark.chain)) return;
+  if (context_.peers.is_unused || watermark.seq <= log_->tops().mark_of(watermark.chain)) return;
   if (auto& watermarks = ahead_[node]; watermarks.size() < ahead_watermarks_max) watermarks.push_back(watermark);
   ahead_ms_ = std::min(ahead_ms_, now + live_lead_ms);
 }
@@ -79,7 +89,7 @@ void kept_topic::offer_to_replicas(time_ms now) {
   offered_.clear();
   log_->forget_receipts();
   offer_ticket_ = context_.last_ticket;
-  if (!context_.peers.retention) offered_ = log_->tops().marks;
+  if (!context_.peers.retention && !context_.peers.replicas.empty()) offered_ = log_->tops().marks;
   if (is_offering()) look(now);
 }
 
@@ -114,7 +124,8 @@ void kept_topic::ask_longest_replicas(time_ms now) {
 }
 
 std::vector<chain_key> kept_topic::wanted_receipts(const identity& from) const {
-  auto chains = publishing_.awaits_receipts(*log_) ? publishing_.open_chains() : log_->unsafe_chains(log_receipts_max);
+  const bool asks_any_log = publishing_.awaits_receipts(*log_) || context_.peers.replicas.empty();
+  auto chains = asks_any_log ? publishing_.open_chains() : log_->unsafe_chains(log_receipts_max);
   const auto add = [&chains](const chain_key& chain) {
     if (chains.size() < log_receipts_max && std::ranges::find(chains, chain) == chains.end()) chains.push_back(chain);
   };
@@ -127,31 +138,59 @@ std::vector<chain_key> kept_topic::wanted_receipts(const identity& from) const {
 }
 
 bool kept_topic::hand_over(time_ms now) {
-  const auto replica = context_.any_replica();
-  if (log_->unsafe_own_events() == 0 || std::ranges::find(context_.peers.near, replica) == context_.peers.near.end())
-    return false;
+  const auto& peers = context_.peers;
+  if ((peers.replicas.empty() ? publishing_.unreceived_events() : log_->unsafe_own_events()) == 0) return false;
+  for (const auto& node : context_.some_of(peers.near, 1)) {
+    if (!peers.replicas.empty() && !peers.replicas.contains(node)) break;
+    fetch_.add(node, now);
+    return true;
+  }
+  return !peers.has_joined && !context_.host.has_disk;
+}
+
+std::uint64_t kept_topic::events_only_in_memory() const {
+  if (context_.host.has_disk) return log_->uncommitted_events();
+  const bool had_receiver = context_.peers.replicas.empty() && !context_.peers.near.empty();
+  return had_receiver ? publishing_.unreceived_events() : log_->unsafe_own_events();
+}
+
+/// A lost last event leaves no hole. A log that has all heads has all events.
+void kept_topic::announce_heads() {
+  auto heads = log_->heads();
+  while (heads.size() > announced_heads_max)
+    heads.erase(heads.begin() + static_cast<std::ptrdiff_t>(context_.host.random.below(heads.size())));
+  auto nodes = context_.peers.near;
+  while (nodes.size() > announced_to_max)
+    nodes.erase(nodes.begin() + static_cast<std::ptrdiff_t>(context_.host.random.below(nodes.size())));
+  nodes.append_range(context_.some_of(context_.peers.further, 1));
+  for (const auto& node : nodes)
+    for (const auto& [chain, seq] : heads)
+      context_.send(node, log_notice{{chain, std::min(seq, log_->stored_top(chain))}});
+}
+
+void kept_topic::poll(time_ms now) {
+  const auto& peers = context_.peers;
+  for (const auto& node : context_.partners(1)) fetch_.add(node, now);
+  announce_heads();
+  const bool is_crowded = !peers.retention && log_->totals().size_bytes > context_.tail_bytes;
+  const bool needs_replica = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty());
+  const auto replica = peers.has_joined && needs_replica ? context_.any_replica() : identity{};
   fetch_.add(replica, now);
-  return true;
+  // Any other replica may have dropped earlier events, and can then confirm none.
+  const bool needs_longest =
+      (replica && !longest_retention_of(replica)) || log_->is_overdue() || (peers.is_unused && is_offering());
+  if (peers.has_joined && needs_longest) ask_longest_replicas(now);
+  repair_.review(log_->holes(now), now);
+  may_skip_ = true;
+  const bool watches_partition = !peers.further.empty() && now < changed_ms_ + partition_watch_ms;
+  const auto pause_max_ms = watches_partition ? partition_pause_ms : poll_pause_max_ms;
+  poll_pause_ms_ = std::max(std::min(2 * poll_pause_ms_, pause_max_ms), busy_pause_ms());
+  poll_ms_ = (now + poll_pause_ms_ + 999) / 1000 * 1000; // the polls of many topics share a signature
 }
 
 void kept_topic::reconcile(time_ms now) {
   const auto& peers = context_.peers;
-  if (now >= poll_ms_) {
-    for (const auto& node : context_.partners(1)) fetch_.add(node, now);
-    const bool is_crowded =
-        !peers.retention && log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
-    const bool needs_replica = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty());
-    const auto replica = peers.has_joined && needs_replica ? context_.any_replica() : identity{};
-    fetch_.add(replica, now);
-    // Any other replica may have dropped earlier events, and can then confirm none.
-    const bool needs_longest =
-        (replica && !longest_retention_of(replica)) || log_->is_overdue() || (peers.is_unused && is_offering());
-    if (peers.has_joined && needs_longest) ask_longest_replicas(now);
-    repair_.review(log_->holes(now), now);
-    may_skip_ = true;
-    poll_pause_ms_ = std::clamp(2 * poll_pause_ms_, busy_pause_ms(), poll_pause_max_ms);
-    poll_ms_ = (now + poll_pause_ms_ + 999) / 1000 * 1000; // the polls of many topics share a signature
-  }
+  if (now >= poll_ms_) poll(now);
   if (now >= ahead_ms_) {
     const auto is_lacked = [this](const chain_mark& m) { return m.seq > log_->tops().mark_of(m.chain); };
     for (const auto& [node, watermarks] : std::exchange(ahead_, {}))
@@ -174,8 +213,8 @@ void kept_topic::reconcile(time_ms now) {
   for (const auto& gap : fetch_.gaps(log_->tops(), {}, now)) append_gap(gap, now);
   if (const auto next = fetch_.next(now)) {
     auto ask = fetch_.ask(next->second, log_->tops());
-    if (is_full()) ask.page_bytes = 0;
-    ask.may_skip = may_skip_ && !peers.retention;
+    if (is_full() || (peers.is_unused && !peers.retention)) ask.page_bytes = 0;
+    ask.may_skip = may_skip_ && !needs_all_events(peers, readers_) && ask.page_bytes != 0;
     // The offer grows with each request. If it grew with each event, it would never end in a busy topic.
     if (is_offering()) offer_unconfirmed();
     ask.receipts = wanted_receipts(next->first);
@@ -208,7 +247,7 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
     const auto& chain = r->chain;
     const auto missing = r + 1 != answer.receipts.end() && (r + 1)->chain == chain ? r++->seq : 0;
     const chain_range held{chain, is_longest ? 1 : std::min(missing, r->seq) + 1, r->seq};
-    if (theirs || answer.medium == log_medium::disk) publishing_.note_receipt(held);
+    if (theirs || answer.medium == log_medium::disk || context_.peers.replicas.empty()) publishing_.note_receipt(held);
     // A replica with this log's retention has dropped only what this log may drop, too.
     if (theirs) log_->note_safe(theirs == context_.peers.retention ? chain_range{chain, 1, r->seq} : held);
     if (!is_longest || answer.ticket.number <= offer_ticket_) continue; // that replica may have ended since
@@ -220,17 +259,19 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
   }
 }
 
-/// Leaves out what replicas have, instead of fetching it. The multicast's join has heard several members, so one of
-/// them cannot make this node skip events that are still to come.
+/// Leaves out what other logs have, instead of fetching it. The events that have come already stay.
 void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now) {
   fetch_.forget(from);
   if (ranges.empty()) return;
-  fetch_.add(from, context_.peers.has_joined ? now : now + live_lead_ms);
-  if (!context_.peers.has_joined || !std::exchange(may_skip_, false) || context_.peers.retention) return;
+  fetch_.add(from, may_skip_ ? now : now + poll_pause_min_ms); // a liar may answer each request with a skip
+  if (!std::exchange(may_skip_, false) || needs_all_events(context_.peers, readers_)) return;
+  context_.fetched_ms = now;
   for (const auto& o : ranges) {
     const auto& chain = o.range.chain;
-    const auto live = context_.host.live_watermark(chain), top = log_->tops().mark_of(chain);
-    const auto last = live > top ? std::min(live, o.range.last) : o.range.last;
+    const auto top = log_->tops().mark_of(chain);
+    auto last = o.range.last;
+    for (const auto& e : early_)
+      if (e.entry->range.chain == chain) last = std::min(last, e.entry->range.first - 1);
     if (last <= top || publishing_.is_open(chain)) continue;
     append_gap(gap_entry({chain, top + 1, last}, gap_reason::lost, o.stored_ms), now);
     log_->note_safe({chain, top + 1, last});
@@ -249,8 +290,12 @@ void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
   take_receipts(from, answer);
   if (!answer.receipts.empty()) receipt_ms_ = std::min(receipt_ms_, now + receipt_pause_ms);
   if (answer.is_skip) return skip(from, answer.page.obstacles, now);
+  std::size_t page_bytes = 0;
   for (const auto& entry : fetch_.take(from, std::move(answer), log_->tops(), true, now)) {
-    if (!survives(log_->append(entry, now))) return fetch_.forget(from);
+    const auto before = log_->totals().events;
+    if (!append(entry, now)) return fetch_.forget(from);
+    context_.out.fetched_events += log_->totals().events - before;
+    if ((page_bytes += entry->size()) >= log_page_bytes_min / 2) context_.fetched_ms = now;
     if (is_replica) log_->note_safe(entry->range);
     last_fetched_ = {from, {entry->range.chain, entry->range.last}};
   }
@@ -275,7 +320,10 @@ kept_topic::served* kept_topic::allowance_of(const identity& node, time_ms now) 
 /// A request for receipts waits for the commit that is under way, which probably has the asker's events.
 void kept_topic::take(const identity& from, log_ask ask, time_ms now) {
   if (ask.ticket.reader == 0)
-    for (const auto& [chain, seq] : ask.from.marks) note_ahead(from, {chain, seq}, now);
+    for (const auto& [chain, seq] : ask.from.marks) {
+      publishing_.note_claim({chain, seq});
+      note_ahead(from, {chain, seq}, now);
+    }
   if (!ask.receipts.empty() && !log_->is_committed() && deferred_.size() < deferred_asks_max)
     deferred_.insert_or_assign(from, std::move(ask));
   else
@@ -306,7 +354,7 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
                                                    : log_medium::memory;
   if (log_->take_change_of_holes()) repair_.review(log_->holes(now), now);
   give_receipts(to, ask, a, now);
-  const auto few = std::min(join_history_max, context_.host.limits.kept_events.size());
+  const auto few = std::min(copied_events_max, context_.host.limits.kept_events.size());
   if (ask.may_skip) a.page.obstacles = log_->skippable(ask.from, few);
   a.is_skip = ask.page_bytes == 0 || !a.page.obstacles.empty();
   if (!a.is_skip) {
@@ -333,14 +381,14 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
 void kept_topic::take(const identity& from, const log_start_ask& ask, time_ms now) {
   auto* allowance = allowance_of(from, now);
   if (!allowance) return;
-  const auto began_ms = now - std::min(now, ask.waited_ms); // on this node's clock
+  auto began_ms = now - std::min(now, ask.waited_ms); // on this node's clock, and late by the request's journey
+  if (ask.began_ms + clock_skew_max_ms >= began_ms) began_ms = std::min(began_ms, ask.began_ms);
+  const auto history = ask.history == log_arrivals_wanted ? 0 : ask.history;
+  allowance->size_bytes += 128 * std::min(history, log_->totals().entries);       // it may read the key of each entry
+  const bool may_be_copying = context_.peers.retention && !readers_.is_current(); // the word of a replica is final
   expected<std::optional<topic_cursor>> start = std::optional<topic_cursor>{};
-  if (ask.history == log_arrivals_wanted) {
-    start = readers_.arrivals_before(ask.began_ms, began_ms);
-  } else {
-    allowance->size_bytes += 128 * std::min(ask.history, log_->totals().entries); // it may read the key of each entry
-    if (readers_.is_current()) start = readers_.start_of(ask.history, std::min(ask.began_ms, began_ms), now);
-  }
+  if (!may_be_copying) start = readers_.start_of(history, began_ms);
+  if (start && *start && history != ask.history) (*start)->since_ms = ask.began_ms;
   if (!start) return static_cast<void>(survives(start.error()));
   context_.send(from, log_start_answer{ask.ticket, start->has_value(), start->value_or(topic_cursor{})});
 }

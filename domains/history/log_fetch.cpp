@@ -16,6 +16,7 @@ constexpr time_ms quick_page_ms = 2000;         ///< after a quicker page, the n
 constexpr time_ms stranger_timeout_ms = 10'000; ///< an unknown publisher may turn out to be a new member
 constexpr time_ms lagging_timeout_ms = 10'000;  ///< how long a gap waits for a replica that has not got so far
 constexpr std::size_t fetch_strangers_max = 64;
+constexpr std::size_t searched_logs_max = 16; ///< that are asked before a gap, in a topic without a replica
 
 /// In a chain without a watermark, the cursor's date may cover the first events.
 bool continues(const topic_cursor& at, std::uint64_t watermark, std::uint64_t first) {
@@ -35,17 +36,27 @@ std::optional<topic_retention> log_peers::retention_of(const identity& node) con
   return facts.at(node).retention;
 }
 
+bool log_peers::has_log(const identity& node) const {
+  return std::ranges::contains(near, node) || std::ranges::contains(holders, node) ||
+         std::ranges::contains(further, node);
+}
+
 bool log_peers::is_absent_automatic(const identity& node) const {
   const auto theirs = facts.find(node);
   return theirs != facts.end() && is_automatic(theirs->second.retention) && std::ranges::count(near, node) == 0;
 }
 
-std::vector<identity> log_context::partners(std::size_t count) {
-  auto nodes = peers.near;
+std::vector<identity> log_context::some_of(std::vector<identity> nodes, std::size_t count) {
   for (auto i = nodes.size(); i > 1; --i) std::swap(nodes[i - 1], nodes[host.random.below(i)]);
-  std::stable_partition(nodes.begin(), nodes.end(), [this](const auto& n) { return peers.replicas.contains(n); });
+  std::ranges::stable_partition(nodes, [this](const auto& n) { return peers.replicas.contains(n); });
   nodes.resize(std::min(nodes.size(), count));
+  return nodes;
+}
+
+std::vector<identity> log_context::partners(std::size_t count) {
+  auto nodes = some_of(peers.near, count);
   if (const auto replica = nodes.empty() && peers.has_joined ? any_replica() : identity{}) nodes.push_back(replica);
+  if (peers.replicas.empty()) nodes.append_range(some_of(peers.holders, count - nodes.size()));
   return nodes;
 }
 
@@ -294,6 +305,9 @@ bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
     const auto s = sources_.find(node);
     if ((is_new || has_disk) && (s == sources_.end() || s->second.ask_ms == UINT64_MAX)) add(node, now);
   }
+  if (is_new && context_.peers.replicas.empty()) // any log may be the only one that has the events
+    for (const auto& node : context_.partners(searched_logs_max))
+      if (!sources_.contains(node)) add(node, now);
   const auto wait_until_ms = wait_deadline(at, now);
   bool are_complete = true;
   for (auto i = sources_.begin(); i != sources_.end();) {

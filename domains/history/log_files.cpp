@@ -1,4 +1,4 @@
-// The events of a kept topic in a sync file. Layout: domains/files/sync_file.cpp.
+// The events of a topic in a sync file. Layout: domains/files/sync_file.cpp.
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -15,7 +15,7 @@ struct carried_entry : packed_entry {
 };
 
 constexpr auto carried_fields = [](auto& e, const auto& f) {
-  f(e.range.chain.publisher, e.range.chain.epoch, e.range.first, e.range.last, field(e.gap, gap_reason::forgotten),
+  f(e.range.chain.publisher, e.range.chain.epoch, e.range.first, e.range.last, field(e.gap, gap_forgotten),
     field(e.parcel, parcel_size_max), e.large.secret, field(e.large.content, event_content_max));
 };
 
@@ -52,7 +52,7 @@ expected<std::vector<bytes>> kept_topic::sync_items_after(topic_cursor& cursor,
     for (const auto& need : entry->needs)
       if (const auto watermark = cursor.mark_of(need.chain);
           watermark < need.seq && log_->stored_top(need.chain) < need.seq)
-        add({{{need.chain, watermark + 1, need.seq}}, gap_reason::forgotten});
+        add({{{need.chain, watermark + 1, need.seq}}, gap_forgotten});
     add({packed});
   }
   for (const auto& obstacle : page.obstacles)

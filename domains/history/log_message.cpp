@@ -17,10 +17,7 @@
 //                   asks where a subscription begins
 //   3 start answer  [3, 1, reader, number, is known, cursor]
 //   4 news          [4, 1, publisher, epoch, seq]
-//                   the sender has fetched this event from another log
-//
-// In a topic without a log, a node sends an answer with the number 0 unasked. Its obstacles are the node's ended
-// chains, with the date of their last events.
+//                   the sender has this event
 //
 // An ask lists up to 256 chains, and the answer says how far each is stored. An answer to reader 0 may give two marks
 // for a chain. Its sender then has only the events between them. An *obstacle* is a range of events that the sender
@@ -32,7 +29,7 @@
 // if it encodes to the event's capability with that secret. `domain_node::secrets` says which secret a publisher uses.
 // An answer without entries has up to 4096 obstacles, `[publisher, epoch, first, last, nil / reason, time]`. Without a
 // reason, the sender has these events, but they depend on another obstacle. The reasons are 0 `lost`, 1 `expired`, 2
-// `not_kept`, 3 `refused` and 5 `forgotten`. In a skip, the obstacles are the ranges that replicas have.
+// erased, 3 `refused` and 5 forgotten. In a skip, the obstacles are the ranges that replicas have.
 
 namespace hanse::internal {
 
@@ -94,7 +91,7 @@ constexpr auto packed_entry_fields = [](auto& e, const auto& f) {
 };
 
 constexpr auto obstacle_fields = [](auto& o, const auto& f) {
-  f(o.range.chain.publisher, o.range.chain.epoch, o.range.first, o.range.last, field(o.gap, gap_reason::forgotten),
+  f(o.range.chain.publisher, o.range.chain.epoch, o.range.first, o.range.last, field(o.gap, gap_forgotten),
     o.stored_ms);
 };
 

@@ -3,9 +3,6 @@
 
 #include <algorithm>
 
-// A node that runs while its clock is corrected knows that its dates were wrong. The machine's wall clock has then
-// moved against its boot clock, which a sleep does not do.
-
 namespace hanse::internal {
 
 namespace {
@@ -32,7 +29,7 @@ expected<unit> log_publishing::add(const std::shared_ptr<event_signer>& signer, 
   const auto quota = unkept_bytes_max(context_.host);
   if (!screened && queued_bytes_ + log.uncommitted_bytes() > quota)
     return error{errc::queue_full, "events come faster than the disk takes them; wait for earlier ones"};
-  if (!screened && log.bytes_of(signer->publisher()) > quota && log.unsafe_own_events() != 0)
+  if (!screened && log.bytes_of(signer->publisher()) > context_.tail_bytes + quota && log.unsafe_own_events() != 0)
     return error{errc::queue_full,
                  "this node holds as many events as it can for the topic's log replicas, which are away; "
                  "start one of them, or see `hanse topic show`"};
@@ -41,15 +38,6 @@ expected<unit> log_publishing::add(const std::shared_ptr<event_signer>& signer, 
   auto& c = publishers_.try_emplace(signer->publisher(), own_chain{signer}).first->second;
   c.queue.push_back({std::move(p), screened.has_value()});
   return ok();
-}
-
-void log_publishing::note_clock_step(time_ms step_ms, const topic_log& log) {
-  for (auto& [publisher, c] : publishers_) {
-    if (!log.is_unsafe(c.top.chain)) continue;
-    c.published_ms += step_ms;
-    c.queue.push_front({.p = {}, .is_correction = true});
-    queued_bytes_ += event_overhead_bytes;
-  }
 }
 
 void log_publishing::seal(topic_log& log, time_ms now) {
@@ -79,28 +67,25 @@ void log_publishing::seal_parcel_of(own_chain& c, std::vector<chain_mark>& heads
     auto& next = c.queue.front();
     if (!next.is_repeated) {
       if (size + next.p.body.size() + event_head_bytes_max > parcel_size_max) break;
-      // This clock may be behind the one that has erased.
-      c.published_ms = std::max(next.is_correction ? c.published_ms : now, log.erased_ms() + 1);
       topic_event e{context_.host.topic,
                     c.top.chain,
                     c.top.seq + wires.size() + 1,
                     event_mode::causal,
-                    c.published_ms,
+                    std::max(now, log.erased_ms() + 1), // this clock may be behind the one that has erased
                     ids.empty() ? c.tip : ids.back(),
                     {},
                     {},
                     {}};
-      const auto seen_max = next.is_correction ? 0 : event_seen_max;
-      const auto rest = heads.end() - static_cast<std::ptrdiff_t>(std::min(heads.size(), seen_max));
+      const auto rest = heads.end() - static_cast<std::ptrdiff_t>(std::min(heads.size(), event_seen_max));
       e.seen.assign(rest, heads.end());
       heads.erase(rest, heads.end());
-      if (heads.empty() && !next.is_correction)
+      if (heads.empty())
         e.body = next.p.body;
       else
         e.mode = event_mode::join;
       ids.push_back(event_id(wires.emplace_back(encode(e))));
       size += wires.back().size() + parcel_overhead_per_event_max;
-      if (e.mode == event_mode::join && !next.is_correction) continue;
+      if (e.mode == event_mode::join) continue;
       large = next.p.large;
     }
     taken.emplace_back(c.top.seq + wires.size(), std::move(next));
@@ -129,32 +114,31 @@ void log_publishing::seal_parcel_of(own_chain& c, std::vector<chain_mark>& heads
   if (!stored) context_.out.warnings.emplace_back("event_refused", stored.error());
 }
 
-// A log may have given up on the rest of the chain because a member has lied. It would ignore the next events.
+// That log may have given up on the rest of the chain because a member has lied. It would ignore the next events.
+void log_publishing::note_claim(const chain_mark& top) {
+  if (!is_open(top.chain)) return;
+  if (auto& c = publishers_.at(top.chain.publisher); top.seq > c.top.seq && !std::exchange(c.is_shadowed, true))
+    context_.out.warnings.emplace_back(
+        "topic_chain_renewed", error{errc::untrusted, "another log claims events that this node has never published"});
+}
+
 void log_publishing::note_receipt(const chain_range& range) {
   if (!is_open(range.chain)) return;
   auto& c = publishers_.at(range.chain.publisher);
-  if (range.last <= c.top.seq) {
-    const auto is_unreceived = [&](const awaited& a) {
-      return a.event.chain == range.chain && a.event.seq > c.received;
-    };
-    const auto first = std::ranges::find_if(awaited_, is_unreceived);
-    if (first == awaited_.end() || first->event.seq >= range.first) c.received = std::max(c.received, range.last);
-  } else if (!std::exchange(c.is_shadowed, true)) {
-    context_.out.warnings.emplace_back(
-        "topic_chain_renewed", error{errc::untrusted, "another log claims events that this node has never published"});
-  }
+  if (range.last > c.top.seq) return note_claim({range.chain, range.last});
+  const auto is_unreceived = [&](const awaited& a) { return a.event.chain == range.chain && a.event.seq > c.received; };
+  const auto first = std::ranges::find_if(awaited_, is_unreceived);
+  if (first == awaited_.end() || first->event.seq >= range.first) c.received = std::max(c.received, range.last);
 }
 
-/// Where no replica has a disk, the topic lives in memory, so nobody waits for a disk.
-bool log_publishing::is_own_log_enough(const topic_log& log) const {
+/// A node without a disk waits for one only if a replica has a disk.
+bool log_publishing::is_own_log_enough() const {
   const auto has_disk = [](const auto& replica) { return replica.second; };
-  const auto& replicas = context_.peers.replicas;
-  const bool has_replica = log.label().kind == log_kind::whole || !replicas.empty();
-  return context_.host.has_disk || (has_replica && std::ranges::none_of(replicas, has_disk));
+  return context_.host.has_disk || std::ranges::none_of(context_.peers.replicas, has_disk);
 }
 
 bool log_publishing::awaits_receipts(const topic_log& log) const {
-  return !awaited_.empty() && !is_own_log_enough(log) &&
+  return !awaited_.empty() && !is_own_log_enough() &&
          awaited_.front().event.seq <= log.stored_top(awaited_.front().event.chain);
 }
 
@@ -167,7 +151,7 @@ void log_publishing::confirm(const topic_log& log, time_ms now) {
       return;
     }
     const auto& c = publishers_.at(chain.publisher);
-    const bool is_received = is_own_log_enough(log) || (c.top.chain == chain && seq <= c.received);
+    const bool is_received = is_own_log_enough() || (c.top.chain == chain && seq <= c.received);
     if (!is_received && now < first.deadline_ms) return;
     context_.out.outcomes.emplace_back(
         std::move(first.done),
@@ -191,6 +175,12 @@ std::vector<chain_key> log_publishing::open_chains() const {
   for (const auto& [publisher, c] : publishers_)
     if (c.received < c.top.seq) chains.push_back(c.top.chain);
   return chains;
+}
+
+std::uint64_t log_publishing::unreceived_events() const {
+  std::uint64_t events = 0;
+  for (const auto& [publisher, c] : publishers_) events += c.top.seq - c.received;
+  return events;
 }
 
 bool log_publishing::is_open(const chain_key& chain) const {

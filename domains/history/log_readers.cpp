@@ -1,7 +1,13 @@
 // Finds where each subscriber begins, and what it gets next.
 #include "hanse/domains/history/internal/log_readers.hpp"
 
+#include "hanse/domains/history/internal/cursor_folding.hpp"
+
 #include <algorithm>
+
+// A subscription starts at the position that the reachable logs had when it began. Each log finds that position by the
+// times at which it has stored its entries, so the dates of events do not matter. An event that none of those logs had
+// then is new, however old it is. So a late or missing answer can only add events.
 
 namespace hanse::internal {
 
@@ -9,10 +15,17 @@ namespace {
 
 constexpr time_ms reader_rest_ms = 500;
 constexpr time_ms search_pause_ms = 250, search_pause_max_ms = 30'000;
-/// How long an inquiry waits for further replicas. Shorter: more gaps for old events that only a slow replica had.
-constexpr time_ms further_replicas_ms = 10'000;
-/// How long a new subscription waits for a replica that keeps the topic only for its own subscribers.
-constexpr time_ms automatic_replica_wait_ms = 3000;
+/// How long a search waits for a silent log, and for the first answer of a log that has a link. Shorter: a subscriber
+/// more often gets old events that it has not asked for.
+constexpr time_ms silent_log_wait_ms = 1000, first_answer_wait_ms = 5000;
+constexpr time_ms unproven_start_wait_ms = 3000; ///< for this log to reach the start that others have named
+constexpr std::size_t witnesses_max = 16;
+
+std::uint64_t events_before(const topic_cursor& cursor) {
+  std::uint64_t events = 0;
+  for (const auto& [chain, seq] : cursor.marks) events += seq;
+  return events;
+}
 
 } // namespace
 
@@ -32,122 +45,137 @@ void log_readers::open(std::uint64_t token, topic_cursor from, replica_wait wait
 expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, replica_wait wait,
                                  time_ms now) {
   auto& r = readers_.try_emplace(token, reader{{context_, token, wait}}).first->second;
-  std::optional<topic_cursor> start;
   if (history >= topic_history_max) {
-    start = topic_cursor{context_.host.topic};
-  } else if (is_current_) {
-    HANSE_TRY(start, start_of(history, began_ms < now ? began_ms : UINT64_MAX, now));
-  } else if (history == 0) { // retention may drop these old events, and their dates, while others are asked
-    HANSE_TRY(auto old, log_->cursor_before(0, began_ms, now, was_copying(began_ms)));
-    if (old) r.at = *std::move(old);
+    begin(token, r, {context_.host.topic});
+    return ok();
   }
-  if (start) {
+  HANSE_TRY(auto start, start_of(history, began_ms < now ? began_ms : UINT64_MAX));
+  if (start && caught_up_ms_ <= began_ms) {
     begin(token, r, *std::move(start));
   } else {
-    r.searches = search{history, began_ms};
+    r.searches = search{{token, ++context_.last_ticket}, history, began_ms, std::move(start)};
+    r.searches->progress_ms = now;
     asking_.insert(token);
   }
   return ok();
 }
 
 void log_readers::begin(std::uint64_t token, reader& r, topic_cursor start) {
-  for (const auto& [chain, seq] : r.at.marks) start.pass(chain, seq);
   r.untold_start = r.at = std::move(start);
   r.searches.reset();
-  r.fetch.clear();
   asking_.erase(token);
   context_.out.wakes = true;
 }
 
-expected<std::optional<topic_cursor>> log_readers::start_of(std::uint64_t history, time_ms at_ms, time_ms now) const {
+expected<std::optional<topic_cursor>> log_readers::start_of(std::uint64_t history, time_ms at_ms) const {
   if (history != 0 && context_.is_repairing) return std::optional<topic_cursor>{};
-  HANSE_TRY(auto start, log_->cursor_before(history, at_ms, now, was_copying(at_ms)));
+  HANSE_TRY(auto start, log_->cursor_before(history, at_ms));
   if (!start && (log_->label().kind == log_kind::whole || !log_->has_gaps())) start = topic_cursor{context_.host.topic};
   return start;
 }
 
-/// A log that has caught up only after the subscription takes old events for new ones. So others are asked first.
-expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms now) {
-  auto& s = *r.searches;
-  if (s.offered) {
-    HANSE_TRY(auto start, settle_start(s, now));
-    begin(token, r, std::move(start));
-    return ok();
-  }
-  if (is_current_ && s.pause_ms != 0 && !r.fetch.is_busy(now)) {
-    HANSE_TRY(auto start, start_of(s.history, s.began_ms, now));
-    const auto& peers = context_.peers;
-    const auto is_unawaited = [&peers](const auto& replica) { return peers.is_absent_automatic(replica.first); };
-    const bool is_alone =
-        !peers.retention && !peers.replicas.empty() && std::ranges::all_of(peers.replicas, is_unawaited);
-    const auto timeout_ms = is_alone ? automatic_replica_wait_ms : r.fetch.timeout_ms();
-    if (!start && timeout_ms != 0 && now >= s.began_ms + timeout_ms)
-      start = topic_cursor{context_.host.topic, s.history == 0 ? s.began_ms : 0};
-    if (start) {
-      begin(token, r, *std::move(start));
-      return ok();
-    }
-  }
-  if (now >= s.round_ms) {
-    for (const auto& node : context_.partners(2)) r.fetch.add(node, now);
-    if (s.pause_ms != 0 && context_.peers.has_joined) r.fetch.add(context_.any_replica(), now);
+/// Asks the logs that have not answered, and returns whether the search need not wait for them.
+bool log_readers::has_asked_enough(search& s, time_ms now) {
+  const auto& peers = context_.peers;
+  auto silent = peers.near;
+  silent.append_range(peers.holders);
+  const auto wait_ms = !silent.empty() && s.answered.empty() ? first_answer_wait_ms : silent_log_wait_ms;
+  if (silent.empty()) silent = peers.further;
+  if (const auto replica = silent.empty() || !s.start ? context_.any_replica() : identity{}) silent.push_back(replica);
+  const bool is_round = now >= s.round_ms;
+  if (is_round) {
     s.pause_ms = std::clamp(2 * s.pause_ms, search_pause_ms, search_pause_max_ms);
     s.round_ms = now + s.pause_ms;
   }
-  if (const auto next = r.fetch.next(now))
-    context_.send(next->first, log_start_ask{next->second, s.history, s.began_ms, now - std::min(now, s.began_ms)});
+  if (s.start) std::erase_if(silent, [&s](const identity& node) { return s.answered.contains(node); });
+  if (is_round && s.answered.size() < witnesses_max)
+    for (const auto& node : context_.some_of(silent, witnesses_max))
+      context_.send(node, log_start_ask{s.ticket, s.history, s.began_ms, now - std::min(now, s.began_ms)});
+  const auto end_ms = s.progress_ms + wait_ms;
+  s.due_ms = now < end_ms ? std::min(s.round_ms, end_ms) : s.round_ms;
+  return peers.has_joined && (silent.empty() || s.answered.size() >= witnesses_max || now >= end_ms);
+}
+
+expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms now) {
+  auto& s = *r.searches;
+  if (!s.has_replica_answered && !has_asked_enough(s, now)) return ok();
+  if (!s.start) {
+    HANSE_TRY(s.start, start_of(s.history, s.began_ms));
+  }
+  const auto& peers = context_.peers;
+  const auto is_unawaited = [&peers](const auto& replica) { return peers.is_absent_automatic(replica.first); };
+  const bool has_timed_out = r.fetch.timeout_ms() != 0 && now >= s.began_ms + r.fetch.timeout_ms();
+  if (!s.start && !has_timed_out && (peers.retention || !std::ranges::all_of(peers.replicas, is_unawaited)))
+    return ok();
+  // The start goes only as far as this log gets, so that a member that lies cannot hide events that are still to come.
+  const auto named = s.start.value_or(topic_cursor{});
+  topic_cursor start{context_.host.topic, std::min(named.since_ms, s.began_ms)};
+  for (const auto& [chain, seq] : named.marks) start.pass(chain, std::min(seq, log_->tops().mark_of(chain)));
+  s.due_ms = std::max(s.progress_ms, context_.fetched_ms) + unproven_start_wait_ms;
+  if (events_before(start) == events_before(named) || now >= s.due_ms) begin(token, r, std::move(start));
   return ok();
 }
 
-void log_readers::take(const identity& from, log_start_answer answer) {
-  if (const auto q = inquiries_.find(answer.ticket.reader);
-      q != inquiries_.end() && q->second.ticket.number == answer.ticket.number) {
-    if (answer.is_known && context_.peers.replicas.contains(from)) take_arrivals(q->second, from, answer.start);
-    return;
-  }
+/// Without a history, an event is old if any log had it. Two logs may have got their last events in different orders,
+/// so a history begins where a single one says: a replica, or else the one that has most.
+void log_readers::take(const identity& from, log_start_answer answer, time_ms now) {
   const auto found = readers_.find(answer.ticket.reader);
-  if (found == readers_.end() || !found->second.searches || !found->second.fetch.expects(from, answer.ticket)) return;
-  auto& r = found->second;
-  r.fetch.forget(from);
-  r.has_changed = true;
-  // A tail may have missed whole chains, which its cursor then includes from their beginnings.
-  if (r.searches->history != 0 && !context_.peers.replicas.contains(from)) {
-    std::uint64_t old_events = 0;
-    if (const auto old = log_->stored_between(0, r.searches->began_ms))
-      for (const auto& [chain, seq] : old->marks) old_events += seq - std::min(seq, answer.start.mark_of(chain));
-    if (old_events > r.searches->history) return;
+  auto* s = found != readers_.end() && found->second.searches ? &*found->second.searches : nullptr;
+  if (s == nullptr || s->ticket.number != answer.ticket.number || s->has_replica_answered) return;
+  found->second.has_changed = true;
+  if (s->answered.insert(from).second) s->progress_ms = now;
+  if (!answer.is_known) return;
+  s->has_replica_answered = context_.peers.replicas.contains(from);
+  const auto is_lacked = [this](const auto& mark) { return mark.second > log_->tops().mark_of(mark.first); };
+  if (std::ranges::any_of(answer.start.marks, is_lacked)) leaders_.insert(from);
+  if (s->start && s->history == 0) {
+    for (const auto& [chain, seq] : answer.start.marks) s->start->pass(chain, seq);
+    s->start->since_ms = std::max(s->start->since_ms, answer.start.since_ms);
+  } else if (!s->start || s->has_replica_answered || events_before(answer.start) > events_before(*s->start)) {
+    s->start = std::move(answer.start);
   }
-  if (answer.is_known) r.searches->offered = std::move(answer.start);
 }
 
-/// The other node cannot put the start beyond the events that this one sees being published. It may also lack events
-/// that this one had before the subscription, and which are not new either. A chain has ended if its publisher
-/// has a later one.
-expected<topic_cursor> log_readers::settle_start(const search& s, time_ms now) const {
-  topic_cursor start{context_.host.topic, std::min(s.offered->since_ms, s.began_ms)};
-  HANSE_TRY(const auto had, log_->stored_between(0, s.history == 0 ? s.began_ms : 0));
-  const auto& offered = s.offered->marks;
-  for (const auto& [chain, seq] : offered) {
-    const auto next = offered.upper_bound(chain);
-    const bool has_ended = next != offered.end() && next->first.publisher == chain.publisher;
-    const auto live = has_ended ? 0 : context_.host.live_watermark(chain);
-    const auto believed = live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain)));
-    start.pass(chain, std::max(believed, had.mark_of(chain)));
+void log_readers::note_caught_up(time_ms now) {
+  caught_up_ms_ = std::min(caught_up_ms_, now);
+  for (const auto& [token, r] : readers_) context_.out.wakes |= r.at.since_ms != 0 || r.at.folded.count != 0;
+}
+
+/// Returns false if the reader has to wait for the log. If the log never gets the folded chains as they were, it cannot
+/// tell which of its old chains the subscriber has read. Those become gaps, so that no event comes twice.
+bool log_readers::unfold(reader& r) {
+  if (r.at.folded.count == 0) return true;
+  if (auto whole = unfolded(r.at, *log_)) {
+    r.untold_start = r.at = *std::move(whole);
+    return true;
   }
-  HANSE_TRY(const auto old, log_->stored_between(start.since_ms, s.began_ms, was_copying(s.began_ms)));
-  std::uint64_t old_events = 0;
-  for (const auto& [chain, seq] : old.marks) {
-    old_events += seq - std::min(seq, start.mark_of(chain));
-    if (s.history == 0) start.pass(chain, seq);
+  if (!context_.has_caught_up) return false;
+  const auto doubtful = doubtful_chains(r.at, *log_, context_.host);
+  const auto& peers = context_.peers;
+  const auto is_near = [&peers](const auto& replica) { return std::ranges::contains(peers.near, replica.first); };
+  if (doubtful.empty() && peers.further.empty() && std::ranges::all_of(peers.replicas, is_near)) {
+    r.at.folded = {};
+    r.untold_start = r.at;
   }
-  if (s.history == 0 || old_events <= s.history) return start;
-  HANSE_TRY(auto own, log_->cursor_before(s.history, s.began_ms, now, was_copying(s.began_ms)));
-  return std::move(own).value_or(std::move(start));
+  for (const auto& [chain, seq] : doubtful) add(r, gap_entry({chain, 1, seq}, gap_reason::lost, any_date_ms));
+  return true;
+}
+
+/// Turns the cursor of a reader at the log's end into a position, so that its date hides no later event.
+void log_readers::replace_date(reader& r) const {
+  if (r.at.since_ms == 0 || r.recent != first_recent_ + recent_.size() || !r.ready.empty()) return;
+  if (caught_up_ms_ == UINT64_MAX || !log_->is_committed()) return;
+  r.at.since_ms = 0;
+  for (const auto& [chain, seq] : log_->tops().marks) r.at.pass(chain, seq);
+  r.untold_start = r.at;
+}
+
+bool log_readers::has_positions() const {
+  return std::ranges::any_of(readers_, [](const auto& r) { return !r.second.searches; });
 }
 
 void log_readers::close(std::uint64_t token) {
   readers_.erase(token);
-  inquiries_.erase(token);
   asking_.erase(token);
 }
 
@@ -155,72 +183,6 @@ std::vector<std::uint64_t> log_readers::tokens() const {
   std::vector<std::uint64_t> all;
   for (const auto& [token, r] : readers_) all.push_back(token);
   return all;
-}
-
-// --- which events are older than a subscription ---
-
-void log_readers::begin_copying() noexcept {
-  is_new_replica_ = true;
-  caught_up_ms_ = UINT64_MAX;
-}
-
-/// A replica that has begun later got the old events when it copied them, so it can tell only what has come since.
-expected<std::optional<topic_cursor>> log_readers::arrivals_before(time_ms since_ms, time_ms at_ms) const {
-  if (log_->label().kind != log_kind::whole) return std::optional<topic_cursor>{};
-  HANSE_TRY(auto arrivals, log_->stored_between(0, at_ms));
-  const bool was_replica = !is_new_replica_ && (context_.peers.keeping_ms <= at_ms || !arrivals.marks.empty());
-  if (!was_replica && caught_up_ms_ >= at_ms) {
-    if (caught_up_ms_ == UINT64_MAX) return std::optional<topic_cursor>{};
-    HANSE_TRY(arrivals, log_->stored_between(0, caught_up_ms_ + 1));
-    since_ms += caught_up_ms_ + 1 - at_ms;
-  }
-  arrivals.since_ms = std::min(since_ms, wire_number_max);
-  return std::optional{std::move(arrivals)};
-}
-
-void log_readers::ask_arrivals(std::uint64_t token, time_ms since_ms) {
-  if (!inquiries_.contains(token)) inquiries_.emplace(token, inquiry{{token, ++context_.last_ticket}, since_ms});
-}
-
-/// Only the answers for the earliest time count. An event is old if any of them has it.
-void log_readers::take_arrivals(inquiry& q, const identity& from, const topic_cursor& arrivals) const {
-  if (!q.answered.insert(from).second || arrivals.since_ms == 0) return;
-  if (q.arrivals.since_ms == 0 || arrivals.since_ms < q.arrivals.since_ms)
-    q.arrivals = {context_.host.topic, arrivals.since_ms};
-  if (arrivals.since_ms == q.arrivals.since_ms)
-    for (const auto& [chain, seq] : arrivals.marks) q.arrivals.pass(chain, seq);
-}
-
-expected<unit> log_readers::inquire(time_ms now) {
-  const auto& peers = context_.peers;
-  for (auto i = inquiries_.begin(); i != inquiries_.end();) {
-    auto& [token, q] = *i;
-    const bool is_due = now >= q.round_ms;
-    if (is_due) {
-      q.pause_ms = std::clamp(2 * q.pause_ms, search_pause_ms, search_pause_max_ms);
-      q.round_ms = now + q.pause_ms;
-    }
-    if (is_due && peers.retention && !q.answered.contains({})) {
-      HANSE_TRY(const auto own, arrivals_before(q.since_ms, q.since_ms));
-      if (own) take_arrivals(q, {}, *own);
-    }
-    bool is_complete = !peers.retention || q.answered.contains({});
-    for (const auto& [node, has_disk] : peers.replicas) {
-      if (q.answered.contains(node)) continue;
-      is_complete = false;
-      if (is_due)
-        context_.send(node, log_start_ask{q.ticket, log_arrivals_wanted, q.since_ms, now - std::min(now, q.since_ms)});
-    }
-    if (q.arrivals.since_ms != 0) q.end_ms = std::min(q.end_ms, now + further_replicas_ms);
-    if (!is_complete && now < q.end_ms) {
-      ++i;
-      continue;
-    }
-    readers_.at(token).untold_arrivals = std::move(q.arrivals);
-    context_.out.wakes = true;
-    i = inquiries_.erase(i);
-  }
-  return ok();
 }
 
 // --- reading ---
@@ -276,9 +238,11 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
 
 expected<log_batch> log_readers::read(std::uint64_t token, std::size_t bytes_max, time_ms now) {
   auto& r = readers_.at(token);
-  log_batch batch{std::exchange(r.untold_start, std::nullopt), {}, std::exchange(r.untold_arrivals, std::nullopt)};
-  if (bytes_max == 0) return batch;
-  if (r.ready.empty() && !asking_.contains(token)) HANSE_CHECK(fill(token, r, bytes_max, now));
+  if (r.ready.empty() && !asking_.contains(token) && unfold(r) && r.ready.empty()) {
+    HANSE_CHECK(fill(token, r, bytes_max, now));
+    replace_date(r);
+  }
+  log_batch batch{std::exchange(r.untold_start, std::nullopt)};
   for (std::size_t size = 0; !r.ready.empty() && (size == 0 || size + r.ready.front()->size() <= bytes_max);) {
     size += r.ready.front()->size();
     batch.entries.push_back(std::move(r.ready.front()));
@@ -333,20 +297,22 @@ void log_readers::wake(const std::vector<identity>& nodes, time_ms now) {
   for (const auto token : asking_) {
     auto& r = readers_.at(token);
     r.has_changed = true;
-    for (const auto& node : nodes) r.fetch.wake(node, now);
+    if (!r.searches)
+      for (const auto& node : nodes) r.fetch.wake(node, now);
+    else if (!nodes.empty())
+      r.searches->round_ms = r.searches->pause_ms = 0;
   }
 }
 
 time_ms log_readers::next_timer(const reader& r) const {
   if (!r.ready.empty()) return UINT64_MAX;
-  const auto next = r.has_changed ? 0 : std::min(r.fetch.next_timer(), r.searches ? r.searches->round_ms : UINT64_MAX);
+  const auto next = r.has_changed ? 0 : r.searches ? r.searches->due_ms : r.fetch.next_timer();
   return std::max(next, r.rests_until);
 }
 
 time_ms log_readers::next_timer() const {
   time_ms next = UINT64_MAX;
   for (const auto token : asking_) next = std::min(next, next_timer(readers_.at(token)));
-  for (const auto& [token, q] : inquiries_) next = std::min({next, q.round_ms, q.end_ms});
   return next;
 }
 
@@ -364,7 +330,7 @@ expected<unit> log_readers::ask(time_ms now) {
     if (const auto next = r.rests_until > now ? std::nullopt : r.fetch.next(now))
       context_.send(next->first, r.fetch.ask(next->second, r.at));
   }
-  return inquire(now);
+  return ok();
 }
 
 void log_readers::add_silent_replicas(std::set<identity>& replicas) const {

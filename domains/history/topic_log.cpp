@@ -15,8 +15,8 @@ constexpr std::size_t log_rows_at_once = 1024;
 constexpr std::size_t drops_per_commit_max = 256;
 
 constexpr auto log_chain_fields = [](auto& c, const auto& f) {
-  f(c.floor, field(c.floor_reason, gap_reason::forgotten), c.floor_ms, c.top.last, c.top.position, c.top.stored_ms,
-    c.safe, c.head, c.totals.events, c.totals.size_bytes, c.totals.entries, c.is_own);
+  f(c.floor, field(c.floor_reason, gap_forgotten), c.floor_ms, c.top.last, c.top.position, c.top.stored_ms, c.safe,
+    c.head, c.totals.events, c.totals.size_bytes, c.totals.entries, c.is_own);
 };
 
 bytes label_key(std::uint64_t number) {
@@ -198,8 +198,7 @@ expected<unit> topic_log::append(const entry_ptr& offered, time_ms now, bool is_
   if (top == 0 && chains_.size() >= log_chains_max)
     return error{errc::table_full, "the topic has had " + std::to_string(log_chains_max) + " publishers"};
   if (!entry->gap && first > top + 1)
-    HANSE_CHECK(
-        append(gap_entry({key, top + 1, first - 1}, top == 0 ? gap_reason::not_kept : gap_reason::lost, now), now));
+    HANSE_CHECK(append(gap_entry({key, top + 1, first - 1}, gap_reason::lost, now), now));
   auto& c = chains_[key];
   c.is_own |= is_own;
   put(key, c, *entry, now);
@@ -222,6 +221,7 @@ void topic_log::put(const chain_key& key, chain& c, const log_entry& entry, time
   const auto stored_ms = std::max(c.top.stored_ms, entry.gap ? std::min(entry.gap_ms, now) : now);
   const bool is_empty = c.floor == c.top.last;
   c.top = {entry.range.last, end_, stored_ms, entry.size()};
+  c.tip = entry.gap ? std::nullopt : std::optional{entry.parcel->ids[entry.places.back()]};
   if (!entry.gap) return put_row(key, c, first, c.top, entry);
   if (!is_empty) return put_hole(key, c, {first, *entry.gap, c.top});
   c.stored = c.stored_floor = c.floor = c.top.last;
@@ -307,6 +307,16 @@ std::vector<chain_mark> topic_log::heads() const {
   return watermarks;
 }
 
+std::vector<chain_mark> topic_log::tops_by_arrival() const {
+  std::vector<chain_mark> tops;
+  for (const auto& [key, c] : chains_) tops.push_back({key, c.top.last});
+  std::ranges::stable_sort(tops, {}, [this](const chain_mark& top) {
+    const auto& row = chains_.at(top.chain).top;
+    return std::pair{row.stored_ms, row.position};
+  });
+  return tops;
+}
+
 void topic_log::note_sender(const identity& engine, std::uint64_t number) {
   senders_[engine] = number;
   writes_.push_back({key_of(sender_row, engine.wire()), encode_array(number)});
@@ -315,7 +325,7 @@ void topic_log::note_sender(const identity& engine, std::uint64_t number) {
 // --- holes ---
 
 bool topic_log::retains(time_ms stored_ms, gap_reason reason, time_ms now) const {
-  return label_.kind == log_kind::whole && reason != gap_reason::forgotten && stored_ms > erased_ms_ &&
+  return label_.kind == log_kind::whole && reason != gap_forgotten && stored_ms > erased_ms_ &&
          stored_ms + retention_.age_ms > now;
 }
 
@@ -383,11 +393,12 @@ void topic_log::note_safe(const chain_range& range) {
 std::uint64_t topic_log::safe_top(const chain_key& key) const {
   const auto c = chains_.find(key);
   if (c == chains_.end()) return tops_.mark_of(key);
-  return label_.kind == log_kind::whole ? c->second.stored : c->second.safe;
+  return label_.kind == log_kind::whole || !has_other_replicas_ ? c->second.stored : c->second.safe;
 }
 
 std::vector<chain_key> topic_log::unsafe_chains(std::size_t count_max) const {
   std::vector<chain_key> keys;
+  if (!has_other_replicas_) return keys;
   for (const bool is_own : {true, false})
     for (const auto& key : unsafe_) {
       const auto& c = chains_.at(key);
@@ -399,7 +410,7 @@ std::vector<chain_key> topic_log::unsafe_chains(std::size_t count_max) const {
 
 std::uint64_t topic_log::unsafe_own_events() const {
   std::uint64_t events = 0;
-  if (label_.kind == log_kind::whole) return events;
+  if (label_.kind == log_kind::whole || !has_other_replicas_) return events;
   for (const auto& key : unsafe_)
     if (const auto& c = chains_.at(key); c.is_own) events += c.top.last - c.safe;
   return events;
@@ -425,7 +436,8 @@ void topic_log::set_retention(const topic_retention& retention, const std::vecto
                               std::uint64_t reserve_bytes) {
   drop_guard_.set_retentions(others, label_.kind == log_kind::whole ? std::optional{retention} : std::nullopt);
   reserve_bytes_ = reserve_bytes;
-  are_others_automatic_ = !others.empty() && std::ranges::all_of(others, hanse::is_automatic);
+  has_other_replicas_ = !others.empty();
+  are_others_automatic_ = std::ranges::all_of(others, hanse::is_automatic);
   if (is_overdue_) trim_soon();
   if (std::exchange(retention_, retention) == retention) return;
   for (auto& [key, c] : chains_) c.is_crowded_out = false;
@@ -473,7 +485,7 @@ void topic_log::erase_until(time_ms date_ms) {
 
 entry_ptr topic_log::unless_erased(const entry_ptr& entry) const {
   if (entry->gap || erased_ms_ == 0 || entry->events.back().published_ms > erased_ms_) return entry;
-  return gap_entry(entry->range, gap_reason::not_kept, entry->events.back().published_ms);
+  return gap_entry(entry->range, gap_erased, entry->events.back().published_ms);
 }
 
 /// Drops the first entry of a chain if its first events are erased. Returns false if no chain is ready for that.
@@ -502,7 +514,7 @@ expected<bool> topic_log::erase_an_entry() {
     auto& c = found->second;
     HANSE_CHECK(first_of(*key, c));
     drop_first(*key, c);
-    c.floor_reason = gap_reason::not_kept;
+    c.floor_reason = gap_erased;
     c.floor_ms = std::min(c.floor_ms, erased_ms_);
     return true;
   }
@@ -524,8 +536,7 @@ expected<bool> topic_log::may_drop(const chain_key& key, const chain& c) const {
 /// Whether no reader at this node needs the first entry of a chain any more.
 bool topic_log::is_spent(const chain_key& key, const entry_key& entry, time_ms now) const {
   if (!is_automatic() || reader_positions_.empty()) return false;
-  const bool is_recent = entry.stored_ms + handled_event_age_ms > now || entry.position + handled_events_kept > end_;
-  if (is_recent && totals_.size_bytes <= tail_bytes_) return false;
+  if (entry.stored_ms + tail_age_ms > now && totals_.size_bytes <= tail_bytes_) return false;
   return std::ranges::all_of(reader_positions_, [&](const topic_cursor& position) {
     return position.covers(key, entry.last, entry.stored_ms + clock_skew_max_ms);
   });
@@ -542,7 +553,7 @@ void topic_log::drop_first(const chain_key& key, chain& c) {
   count(key, c, first.size == 0 ? 0 : first.last - c.floor, first.size, -1);
   c.holes.erase(first.last);
   c.stored_floor = c.floor = first.last;
-  c.floor_reason = label_.kind == log_kind::tail ? gap_reason::lost : gap_reason::expired;
+  c.floor_reason = label_.kind == log_kind::tail && has_other_replicas_ ? gap_reason::lost : gap_reason::expired;
   c.floor_ms = first.stored_ms;
   changed_.insert(key);
 }
@@ -567,7 +578,7 @@ expected<bool> topic_log::forget_a_chain(time_ms now) {
     return may;
   }
   const auto key = oldest->first;
-  next->second.floor_reason = gap_reason::forgotten;
+  next->second.floor_reason = gap_forgotten;
   tops_.first_epochs[key.publisher] = next->first.epoch;
   writes_.push_back({key_of(first_epoch_row, key.publisher.wire()), encode_array(next->first.epoch)});
   changed_.insert({key, next->first});

@@ -58,13 +58,44 @@ expected<topic_log::stored_entry> topic_log::read_entry(const chain_key& key, co
   byte_view parcel, body;
   std::optional<eris_key> secret;
   stored.gap.reset();
-  read_array(in, field(stored.gap, gap_reason::forgotten), stored.packed.range.first,
+  read_array(in, field(stored.gap, gap_forgotten), stored.packed.range.first,
              list_of(stored.needs, codec_tokens_max, chain_mark_fields), field(parcel, parcel_size_max), secret,
              field(body, event_content_max));
   HANSE_CHECK(in.finish());
   stored.packed.parcel = row.slice(parcel);
   if (secret) stored.packed.large = {row.slice(body), *secret};
   return stored;
+}
+
+/// Returns the entry that has this event, committed or not, or null.
+expected<entry_ptr> topic_log::entry_with(const chain_mark& event) const {
+  for (const auto* uncommitted : {&next_, &committing_})
+    for (const auto& [entry, is_own, fills_hole] : *uncommitted)
+      if (const auto& [key, first, last] = entry->range; key == event.chain && first <= event.seq && event.seq <= last)
+        return entry->gap ? nullptr : entry;
+  const auto& c = chains_.at(event.chain);
+  if (event.seq <= c.stored_floor || event.seq > c.stored) return entry_ptr{};
+  HANSE_TRY(const auto keys, keys_from(event.chain, event.seq, 1));
+  HANSE_TRY(auto stored, read_entry(event.chain, keys.front()));
+  if (stored.gap || stored.packed.range.first > event.seq) return entry_ptr{};
+  return open_entry(label_.topic, std::move(stored.packed));
+}
+
+/// Each event names the one before it, so the last event that both have stands for all earlier ones.
+expected<std::optional<fork_proof>> topic_log::fork_with(const log_entry& entry) const {
+  const auto& [key, first, last] = entry.range;
+  const auto c = chains_.find(key);
+  if (entry.gap || c == chains_.end() || first > c->second.top.last + 1) return std::optional<fork_proof>{};
+  const auto seq = std::min(last, c->second.top.last);
+  const auto place = entry.places[std::max(seq, first) - first];
+  const auto claimed = seq < first ? entry.events.front().previous : entry.parcel->ids[place];
+  if (seq == c->second.top.last && claimed == c->second.tip) return std::optional<fork_proof>{};
+  HANSE_TRY(const auto known, entry_with({key, seq}));
+  const auto known_place = known ? known->places[seq - known->range.first] : 0;
+  if (!known || claimed == known->parcel->ids[known_place]) return std::optional<fork_proof>{};
+  fork_proof proof{parcel_alone(*known->parcel, known_place), parcel_alone(*entry.parcel, place)};
+  if (entry.parcel->ids[place] < known->parcel->ids[known_place]) std::swap(proof.first, proof.second);
+  return std::optional{std::move(proof)};
 }
 
 expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_max, time_ms free_until_ms) const {
@@ -221,74 +252,10 @@ expected<std::pair<std::uint64_t, topic_log::entry_key>> topic_log::find_first(c
   return std::pair{before, found};
 }
 
-expected<time_ms> topic_log::latest_date() const {
-  time_ms latest = 0;
-  for (const auto& [key, c] : chains_) {
-    auto date_ms = c.top.stored_ms; // unless its last event is here to say
-    if (c.stored == c.top.last && c.stored > c.stored_floor) {
-      HANSE_TRY(const auto keys, keys_from(key, c.stored, 1));
-      HANSE_TRY(auto last, read_entry(key, keys.front()));
-      if (const auto entry = last.gap ? errc::not_found : open_entry(label_.topic, std::move(last.packed)))
-        date_ms = (*entry)->events.back().published_ms;
-    }
-    latest = std::max(latest, date_ms);
-  }
-  return latest;
-}
-
-expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms, bool was_copying) const {
-  topic_cursor cursor{label_.topic, since_ms};
-  for (const auto& [key, c] : chains_) {
-    if (c.top.stored_ms < since_ms) continue;
-    HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
-    if (since_ms != 0 && later.first < c.top.last && c.floor_ms < since_ms) { // was it in use at that time?
-      HANSE_TRY(const auto recent,
-                find_first(key, c, [since_ms](const entry_key& e) { return e.stored_ms >= since_ms; }));
-      if (recent.first == later.first) continue;
-    }
-    // This log may have only the beginning of an old chain, if it is still copying other logs, or is a tail without a
-    // replica. With a watermark for that chain, the reader would get the chain's remaining old events as new ones.
-    const bool may_be_part = was_copying || (label_.kind == log_kind::tail && later.first > c.safe);
-    if (since_ms != 0 && may_be_part && later.first > c.stored_floor) {
-      HANSE_TRY(const auto rows, keys_from(key, later.first, 1));
-      const auto date_ms = date_in(label_.topic, read_entry(key, rows.front()));
-      if (date_ms != no_date_ms && date_ms < since_ms) continue;
-    }
-    if (later.first > c.stored_floor || c.floor_ms < at_ms) cursor.pass(key, later.first);
-  }
-  return cursor;
-}
-
-expected<bool> topic_log::is_overtaken(const chain_mark& event, const topic_cursor& cursor) const {
-  const auto position_of = [this](const chain_key& key, std::uint64_t seq) -> expected<std::uint64_t> {
-    const auto found = chains_.find(key);
-    if (found == chains_.end()) return std::uint64_t{0};
-    const auto& c = found->second;
-    if (seq == c.top.last) return c.top.position;
-    if (seq <= c.stored_floor || seq > c.stored) return std::uint64_t{0}; // unknown
-    HANSE_TRY(const auto keys, keys_from(key, seq, 1));
-    return keys.front().position;
-  };
-  HANSE_TRY(const auto own, position_of(event.chain, event.seq));
-  if (own == 0) return false;
-  for (const auto& [key, seq] : cursor.marks) {
-    HANSE_TRY(const auto passed, position_of(key, seq));
-    if (passed > own) return true;
-  }
-  return false;
-}
-
-/// Without history, the cursor names only the chains that are in use, and its date covers the others.
-expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms, time_ms now,
-                                                               bool was_copying) const {
-  const bool is_tail = label_.kind == log_kind::tail;
+expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms) const {
   const auto has_dropped_since = [at_ms](const auto& c) { return c.second.floor != 0 && c.second.floor_ms >= at_ms; };
-  if (is_tail && std::ranges::any_of(chains_, has_dropped_since)) return std::optional<topic_cursor>{};
-  if (history == 0) {
-    const auto date_ms = std::min(at_ms, now);
-    HANSE_TRY(auto cursor, stored_between(date_ms - std::min(date_ms - 1, clock_skew_max_ms), at_ms, was_copying));
-    return std::optional{std::move(cursor)};
-  }
+  if (history != 0 && label_.kind == log_kind::tail && std::ranges::any_of(chains_, has_dropped_since))
+    return std::optional<topic_cursor>{};
   if (totals_.events < history) return std::optional<topic_cursor>{};
   topic_cursor cursor{label_.topic};
   auto earlier = committed_end_; // the position of the last event before `at_ms`
@@ -298,6 +265,7 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
     if (before > c.stored_floor || c.floor_ms < at_ms) cursor.pass(key, before); // or else its hole has later events
     if (entry.size != 0) earlier = std::min(earlier, entry.position - (entry.last - before));
   }
+  if (history == 0) return std::optional{std::move(cursor)};
   return step_back(std::move(cursor), history, earlier);
 }
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "hanse/domains/content/eris.hpp"
-#include "hanse/protocols/topics/causal_multicast.hpp"
+#include "hanse/protocols/topics/topic_event.hpp"
 
 #include <map>
 

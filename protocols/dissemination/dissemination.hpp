@@ -1,5 +1,5 @@
 // The interface of dissemination protocols, which bring the payloads of a topic to its nodes, and the registry that
-// makes them by name. A protocol may lose payloads: causal_multicast.hpp repairs losses and orders events.
+// makes them by name. A protocol may lose payloads: the topic's log repairs losses and orders events.
 // apps/examples/flood_dissemination.cpp is a small protocol.
 #pragma once
 

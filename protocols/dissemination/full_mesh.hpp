@@ -1,5 +1,5 @@
 // "full-mesh/1": every node sends its payloads to all others. For small topics of up to 32 members. Nothing is
-// forwarded; causal_multicast repairs losses.
+// forwarded; the topic's log repairs losses.
 #pragma once
 
 #include "hanse/protocols/dissemination/dissemination.hpp"

@@ -333,7 +333,7 @@ void plumtree::ask_for_missing(time_ms now, dissemination_effects& out) {
       return peers_.contains(a.first) && (asked == grafts.end() || asked->second.size() < grafts_in_message_max);
     });
     if (next == m.announcers.end()) {
-      it = forget_missing(it); // causal_multicast will repair it
+      it = forget_missing(it); // the topic's log will repair it
       continue;
     }
     m.asked = next->first;

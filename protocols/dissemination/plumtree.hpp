@@ -37,9 +37,6 @@ class plumtree final : public dissemination {
 public:
   explicit plumtree(const dissemination_context& context, const plumtree_config& config = {});
 
-  /// Keeps no more than so many bytes of payloads for grafts from now on.
-  void shrink_cache(std::size_t bytes_max) { config_.cache_bytes_max = std::min(config_.cache_bytes_max, bytes_max); }
-
   std::size_t cached_bytes() const noexcept { return cached_bytes_; }
 
   /// Drops the oldest payloads until at most so many bytes are left.

@@ -1,6 +1,7 @@
 #include "hanse/protocols/topics/topic_cursor.hpp"
 
 #include <charconv>
+#include <format>
 
 // docs/reference/control.md describes the text of a cursor, because clients advance it.
 
@@ -25,7 +26,13 @@ expected<std::uint64_t> cursor_number(std::string_view text) {
 expected<topic_cursor> read_cursor_text(std::string_view text) {
   topic_cursor cursor;
   HANSE_TRY(cursor.topic, identity::parse(take_cursor_part(text, ';')));
-  HANSE_TRY(cursor.since_ms, cursor_number(take_cursor_part(text, ';')));
+  auto numbers = take_cursor_part(text, ';');
+  HANSE_TRY(cursor.since_ms, cursor_number(take_cursor_part(numbers, '.')));
+  if (auto& [count, last_epoch, checksum] = cursor.folded; !numbers.empty()) {
+    HANSE_TRY(count, cursor_number(take_cursor_part(numbers, '.')));
+    HANSE_TRY(last_epoch, cursor_number(take_cursor_part(numbers, '.')));
+    HANSE_TRY(checksum, cursor_number(numbers));
+  }
   while (!text.empty()) {
     auto chains = take_cursor_part(text, ';');
     HANSE_TRY(const auto publisher, identity::parse(take_cursor_part(chains, ':')));
@@ -70,6 +77,8 @@ void topic_cursor::pass(const chain_key& chain, std::uint64_t seq) {
 
 std::string to_string(const topic_cursor& cursor) {
   auto text = to_string(cursor.topic) + ';' + std::to_string(cursor.since_ms);
+  if (const auto& [count, last_epoch, checksum] = cursor.folded; count != 0)
+    text += std::format(".{}.{}.{}", count, last_epoch, checksum);
   identity publisher;
   for (const auto& [chain, seq] : cursor.marks) {
     if (std::exchange(publisher, chain.publisher) == chain.publisher) {
@@ -90,22 +99,21 @@ expected<topic_cursor> parse_topic_cursor(std::string_view text) {
   return error{errc::bad_value, "this is no cursor of a topic; pass the text unchanged that a subscription has given"};
 }
 
+gap_reason internal::reported_reason(gap_reason stored) noexcept {
+  if (stored == gap_reason_stored_max) return gap_reason::lost;
+  const bool is_public =
+      stored == gap_reason::lost || stored == gap_reason::refused || stored == gap_reason::no_handler;
+  return is_public ? stored : gap_reason::expired;
+}
+
 std::string_view to_string(gap_reason reason) noexcept {
-  switch (reason) {
+  switch (internal::reported_reason(reason)) {
   case gap_reason::expired:
     return "expired";
-  case gap_reason::not_kept:
-    return "not_kept";
   case gap_reason::refused:
     return "refused";
-  case gap_reason::too_slow:
-    return "too_slow";
-  case gap_reason::forgotten:
-    return "forgotten";
   case gap_reason::no_handler:
     return "no_handler";
-  case gap_reason::misdated:
-    return "misdated";
   case gap_reason::lost:
     break;
   }

@@ -30,19 +30,31 @@ struct chain_range {
   friend auto operator<=>(const chain_range&, const chain_range&) = default;
 };
 
-/// The most earlier events that a subscriber may ask for. In a kept topic, it stands for all.
+/// The most earlier events that a subscriber may ask for. It stands for all.
 inline constexpr std::uint32_t topic_history_max = 1'000'000;
 
 /// With more chains, a cursor or a log forgets the oldest ones of the publisher that has most.
 inline constexpr std::size_t cursor_chains_max = 8192;
 
+/// Stands for ended chains that a subscriber has read whole. A log finds them again: they are its oldest chains that
+/// the cursor does not name.
+struct folded_chains {
+  std::uint64_t count = 0;
+  std::uint64_t last_epoch = 0; ///< the highest among them
+  std::uint64_t checksum = 0;   ///< of their last events
+  friend bool operator==(const folded_chains&, const folded_chains&) = default;
+};
+
 /// Says which events of a topic a subscriber has had. It means the same at every node. `topic_cursor{topic}` is the
 /// beginning of the topic.
 struct topic_cursor {
   identity topic = {};
-  time_ms since_ms = 0; ///< a chain without a mark begins with its first event of this date or later
+  /// Set until the subscriber has got its first position, and in cursors of release 0.10. A chain without a mark then
+  /// begins at this time.
+  time_ms since_ms = 0;
   std::map<chain_key, std::uint64_t> marks = {};
   std::map<identity, std::uint64_t> first_epochs = {}; ///< a publisher's earlier chains count as read
+  folded_chains folded = {};
 
   /// Returns the last event of a chain that was read, or 0.
   std::uint64_t mark_of(const chain_key& chain) const;
@@ -64,14 +76,10 @@ expected<topic_cursor> parse_topic_cursor(std::string_view text);
 
 /// Why a subscriber will never get some events. The numbers are stored and sent.
 enum class gap_reason : std::uint8_t {
-  lost = 0,       ///< no node has them any more
-  expired = 1,    ///< they have exceeded the retention of all keepers
-  not_kept = 2,   ///< they were published while the topic had no keeper
+  lost = 0,       ///< no node that can be reached has them
+  expired = 1,    ///< they have exceeded the retention of all logs, or were erased
   refused = 3,    ///< their publisher may not publish, has forked, or fails the subscriber's rules
-  too_slow = 4,   ///< the topic has no keeper, and they came faster than the subscriber took them
-  forgotten = 5,  ///< they have expired, and so have all earlier chains of their publisher
-  no_handler = 6, ///< they fit no handler of the subscriber; this number is never stored or sent
-  misdated = 7,   ///< their publisher's clock was behind, so they seemed older than the subscription; never sent
+  no_handler = 6, ///< they fit no handler of the subscriber; this number is never sent
 };
 
 std::string_view to_string(gap_reason reason) noexcept;
@@ -93,6 +101,13 @@ struct topic_retention {
 };
 
 namespace internal {
+/// Logs tell two kinds of expired events apart from the others, because they must not fetch those again. Release 0.10
+/// has also stored the numbers 4 and 7.
+inline constexpr gap_reason gap_erased{2}, gap_forgotten{5}, gap_reason_stored_max{7};
+
+/// Returns the reason that a subscriber gets for one that a log has.
+gap_reason reported_reason(gap_reason stored) noexcept;
+
 /// Returns the oldest chain of the publisher that has most in a map by chains, and how many that publisher has.
 template <class Map>
 std::pair<typename Map::iterator, std::size_t> most_crowded(Map& chains) {

@@ -1,5 +1,5 @@
 // An event of a topic: its place in the causal order, its bytes, and the signed parcels in which events travel.
-// causal_multicast.hpp delivers events in order. Batch signatures: crypto/signatures/signature.hpp.
+// A topic's log delivers events in order. Batch signatures: crypto/signatures/signature.hpp.
 // Layout: topic_event.cpp.
 #pragma once
 

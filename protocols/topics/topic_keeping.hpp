@@ -51,9 +51,8 @@ struct replica_record {
   identity by;       ///< the node that signs
   time_ms at_ms = 0; ///< the latest record of a member counts
   identity domain, topic;
-  time_ms erased_ms =
-      0; ///< the last keeper has ended then, so this member keeps no event that was published until then
-  time_ms removed_ms = 0;              ///< the topic was removed then, and was created again
+  time_ms erased_ms = 0;               ///< nodes of release 0.10 erase events until then, if all replicas say so
+  time_ms removed_ms = 0;              ///< the topic was erased then, and was created again
   std::vector<chain_range> holes = {}; ///< that its retention covers, and that no log within its reach could fill
   /// Set if it reads sync files. It has had a link with these keepers since the last file, and the others may stay
   /// absent for good.

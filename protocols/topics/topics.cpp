@@ -12,12 +12,9 @@ namespace hanse {
 
 namespace {
 
-/// Lets a tree keep no more payloads than its topic keeps events, which follows the node's bound on memory.
-void fit_graft_cache(dissemination& spread, const auto& multicast) {
-  constexpr std::size_t graft_cache_bytes_min = 2 << 20; // a few of the largest payloads
-  if (auto* tree = dynamic_cast<plumtree*>(&spread))
-    tree->shrink_cache(std::max(multicast.store_bytes_max, graft_cache_bytes_min));
-}
+/// How long a new topic waits for members that have a link but do not answer. Shorter: such a member may send its first
+/// unreliable events before it knows that this node takes part.
+constexpr time_ms roster_ack_wait_ms = 500;
 
 } // namespace
 
@@ -45,15 +42,13 @@ expected<topics::impl::instance*> topics::impl::open(const identity& topic, time
     return error{errc::table_full,
                  "this node takes part in " + std::to_string(config_.instances_max) +
                      " topics, and none of them is idle; end some subscriptions, or use fewer topics"};
-  auto made =
-      std::make_unique<instance>(topic, domain, causal_multicast{topic, self_, verifier_, random_, config_.multicast});
-  made->multicast.authorise([this, topic](const identity& publisher) { return may_publish(topic, publisher); });
+  const auto is_publisher = [this, topic](const identity& publisher) { return may_publish(topic, publisher); };
+  auto made = std::make_unique<instance>(topic, domain, live_events{topic, verifier_, is_publisher});
   HANSE_TRY(made->spread, registry_.make(d->second.view.dissemination, {self_, *made, random_}, d->second.view.params));
-  fit_graft_cache(*made->spread, config_.multicast);
-  made->start_by = now + config_.roster_wait_ms;
+  made->opened_ms = now;
   auto* i = made.get();
   instances_.emplace(topic, std::move(made));
-  roster_changed(domain, now, out);
+  roster_changed(domain, now);
   i->listed_in = d->second.version;
   refresh_members(*i, now, out);
   return i;
@@ -65,61 +60,66 @@ void topics::impl::close_if_unused(const identity& topic, time_ms now, topics_ef
   if (!it->second->publishers.empty() && !is_removed(adverts_.at(topic).value)) return;
   const auto domain = it->second->domain;
   places_.at(topic).used_ms = now;
+  out.emplace_back(topic_review{topic});
   remove(topic);
-  roster_changed(domain, now, out);
+  roster_changed(domain, now);
 }
 
 void topics::impl::remove(const identity& topic) {
   const auto gone = instances_.extract(topic);
   if (!gone) return;
   touched_.erase(gone.key());
-  stored_bytes_ -= gone.mapped()->stored_bytes;
+  cached_bytes_ -= gone.mapped()->cached_bytes;
   timers_.erase({gone.mapped()->due, gone.key()});
 }
 
 std::optional<time_ms> topics::impl::next_timer(const instance& i) {
-  auto next = i.started ? std::nullopt : std::optional{i.start_by};
-  for (const auto when : {i.spread->next_timer(), i.multicast.next_timer()})
-    if (when && (!next || *when < *next)) next = when;
-  return next;
+  const auto next = i.spread->next_timer();
+  return i.knows_members ? next : std::min(i.join_ms, next.value_or(i.join_ms));
 }
 
 void topics::impl::refresh_members(instance& i, time_ms now, topics_effects& out) {
   const auto nodes = nodes_of(i.domain, i.topic);
   const auto& overlay = domains_.at(i.domain).view.overlay;
-  i.is_on_rings = !overlay.empty() && std::ranges::all_of(nodes, [&](const auto& n) { return overlay.contains(n); });
   std::optional<std::vector<identity>> reachable;
-  if (i.is_on_rings)
+  if (!overlay.empty() && std::ranges::all_of(nodes, [&](const auto& n) { return overlay.contains(n); }))
     std::ranges::copy_if(nodes, std::back_inserter(reachable.emplace()),
                          [&](const identity& n) { return overlay.at(n).is_reachable; });
   i.spread->set_reachable(std::move(reachable));
   i.spread->members_changed(nodes, now, i.spread_effects);
-  i.near = i.spread->neighbours();
-  i.multicast.keep_near(i.is_on_rings);
-  auto asked_first = i.near;
-  const auto& members = domains_.at(i.domain).members;
-  const auto may_answer = [&](const identity& n) { return members.contains(n) && !members.at(n).down_ms; };
-  if (!i.is_on_rings) std::stable_partition(asked_first.begin(), asked_first.end(), may_answer);
-  i.multicast.peers_changed(nodes, std::move(asked_first), now);
-  start_if_ready(i, now);
+  follow_neighbours(i, out);
+  join_if_ready(i, now, out);
   perform(i, now, out);
-  review(i, out);
+  out.emplace_back(topic_review{i.topic});
 }
 
-// If we joined before hearing from other members, we would start a group of one. A member that has acknowledged a
-// roster with the topic sends us its events from then on, and has told us before if it takes part. So once all members
-// have done that, waiting longer would find nobody else.
-void topics::impl::start_if_ready(instance& i, time_ms now) {
-  if (i.multicast.joined()) return;
-  const auto& d = domains_.at(i.domain);
-  if (!i.started) {
-    if (now < i.start_by && (!heard_all(d) || !knows_keepers(d, now))) return;
-    i.started = true;
-    i.multicast.start(join_history_max, now); // all of it, because a later subscriber cannot ask any more
-  }
-  const auto has_answered = [&i](const auto& m) { return m.second.version && m.second.received >= i.listed_in; };
-  if (std::ranges::all_of(d.members, has_answered) && knows_keepers(d, now)) i.multicast.confirm_peers(now);
+void topics::impl::follow_neighbours(instance& i, topics_effects& out) {
+  const auto before = std::exchange(i.near, i.spread->neighbours());
+  if (i.near == before) return;
+  for (const auto& node : i.near)
+    if (!i.live.forks().empty() && !std::ranges::contains(before, node)) send_forks(i, node, out);
+  out.emplace_back(topic_review{i.topic});
+}
+
+// A member that has acknowledged a roster with the topic sends us its events from then on, and has told us before if it
+// takes part. Nobody waits for a member that is known to be away, because the logs bring its events later.
+void topics::impl::join_if_ready(instance& i, time_ms now, topics_effects& out) {
+  if (i.knows_members) return;
   touched_.insert(i.topic);
+  const auto& d = domains_.at(i.domain);
+  bool lacks_roster = false, lacks_ack = false;
+  for (const auto& [node, m] : d.members) {
+    if (m.is_away || m.down_ms) continue;
+    lacks_roster |= !m.version;
+    lacks_ack |= !m.version || (!m.is_distant && m.received < i.listed_in);
+  }
+  auto joined_ms = lacks_ack ? i.opened_ms + roster_ack_wait_ms : 0;
+  if (!knows_keepers(d, now)) joined_ms = std::min(now + roster_ack_wait_ms / 8, i.opened_ms + config_.roster_wait_ms);
+  const auto known_ms = std::max(joined_ms, lacks_roster ? d.began_ms + config_.roster_wait_ms : 0);
+  if (now >= joined_ms && !std::exchange(i.is_joined, true)) out.emplace_back(topic_joined{i.topic});
+  i.join_ms = now < joined_ms ? joined_ms : known_ms;
+  i.knows_members = now >= known_ms;
+  if (i.knows_members) out.emplace_back(topic_review{i.topic});
 }
 
 bool is_dissemination(byte_view body) noexcept {
@@ -146,59 +146,27 @@ bool topics::impl::is_uninvited(const instance& i, const identity& publisher) co
   return view.level_of(publisher) > view.publish_level_max && ruling_of(advert) == nullptr && !is_named_topic(advert);
 }
 
-void topics::impl::deliver(instance& i, multicast_deliver delivery, time_ms now, topics_effects& out) {
+void topics::impl::deliver(const instance& i, topic_event event, topics_effects& out) const {
   auto to = i.subscribers;
-  const auto leave_out = [&to](auto is_left_out) {
-    auto some = *to;
-    std::erase_if(some, is_left_out);
-    to = std::make_shared<const std::vector<subscriber_token>>(std::move(some));
-  };
-  if (const auto published_ms = delivery.event.published_ms; delivery.age != 0) {
-    // The oldest event comes first, so a subscriber that gets this one gets all later ones, whatever their clocks say.
-    for (auto& [token, wish] : i.wishes)
-      if (published_ms > wish.since_ms && published_ms <= now + clock_skew_max_ms)
-        wish.history = std::max(wish.history, delivery.age);
-    leave_out([&](auto token) { return !i.wishes.contains(token) || !i.wishes.at(token).wants(delivery); });
+  if (!i.led_by_name.empty() && is_uninvited(i, event.chain.publisher)) {
+    auto invited = *to;
+    std::erase_if(invited, [&i](auto token) { return i.led_by_name.contains(token); });
+    to = std::make_shared<const std::vector<subscriber_token>>(std::move(invited));
   }
-  if (!i.led_by_name.empty() && is_uninvited(i, delivery.event.chain.publisher)) {
-    leave_out([&i](auto token) { return i.led_by_name.contains(token); });
-    out.emplace_back(
-        topic_gap{i.topic, {delivery.event.chain, delivery.event.seq, delivery.event.seq}, gap_reason::refused});
-  }
-  if (!to->empty())
-    out.emplace_back(topic_deliver{std::move(delivery.event), delivery.id, std::move(to), std::move(delivery.where)});
+  if (!to->empty()) out.emplace_back(topic_deliver{std::move(event), std::move(to)});
 }
 
 // Performs the effects of the two machines of a topic.
 void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
   touched_.insert(i.topic);
-  auto effects = std::move(i.effects);
-  i.effects.clear();
-  if (effects.size() > out.capacity()) out.reserve(out.size() + effects.size() + i.spread_effects.size() + 1);
-  for (auto& effect : effects) {
-    if (auto* delivery = std::get_if<multicast_deliver>(&effect)) {
-      deliver(i, std::move(*delivery), now, out);
-    } else if (auto* pass = std::get_if<multicast_pass>(&effect)) {
-      if (!i.subscribers->empty()) out.emplace_back(topic_pass{std::move(pass->event), std::move(pass->where)});
-    } else if (const auto* parcel = std::get_if<multicast_broadcast>(&effect)) {
-      i.spread->broadcast(parcel->parcel, now, i.spread_effects);
-    } else if (const auto* message = std::get_if<peer_message>(&effect)) {
-      introduce(i, message->to, now, out);
-      wrap(message->to, i.topic, topics_channel::multicast, message->body, out);
-    } else if (const auto* gap = std::get_if<multicast_gap>(&effect)) {
-      out.emplace_back(topic_gap{i.topic, gap->lost});
-    } else if (auto* fork = std::get_if<multicast_forked>(&effect)) {
-      out.emplace_back(topic_forked{i.topic, fork->publisher, std::move(fork->proof)});
-    } else if (std::holds_alternative<multicast_joined>(effect)) {
-      out.emplace_back(topic_joined{i.topic});
-      review(i, out);
-    } else if (const auto* fault = std::get_if<peer_faulted>(&effect)) {
-      out.emplace_back(*fault);
-    }
+  for (auto& effect : std::exchange(i.effects, {})) {
+    if (auto* parcel = std::get_if<topic_parcel>(&effect))
+      out.emplace_back(std::move(*parcel));
+    else if (auto* event = std::get_if<topic_event>(&effect))
+      deliver(i, std::move(*event), out);
+    else
+      i.spread->broadcast(std::get<live_broadcast>(effect).parcel, now, i.spread_effects);
   }
-  if (i.multicast.joined()) i.wishes.clear();
-  effects.clear();
-  if (i.effects.empty()) i.effects = std::move(effects); // keeps the allocated memory
   for (auto& effect : i.spread_effects) {
     if (const auto* message = std::get_if<peer_message>(&effect)) {
       introduce(i, message->to, now, out);
@@ -210,34 +178,40 @@ void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
   i.spread_effects.clear();
 }
 
-expected<unit> topics::impl::subscribe(const identity& topic, subscriber_token token, internal::subscriber_wish wish,
-                                       time_ms now, topics_effects& out) {
+/// A tree caches its latest parcels. While all caches together are too large, a busy one keeps only its share.
+void topics::impl::count_cache(instance& i) {
+  auto* tree = dynamic_cast<plumtree*>(i.spread.get());
+  if (tree == nullptr) return;
+  cached_bytes_ -= i.cached_bytes;
+  const auto free_bytes = config_.cache_bytes_max - std::min(config_.cache_bytes_max, cached_bytes_);
+  tree->trim_cache(std::max(free_bytes, config_.cache_bytes_max / instances_.size()));
+  i.cached_bytes = tree->cached_bytes();
+  cached_bytes_ += i.cached_bytes;
+}
+
+expected<unit> topics::impl::subscribe(const identity& topic, subscriber_token token, time_ms now,
+                                       topics_effects& out) {
   const auto advert = adverts_.find(topic);
   if (advert == adverts_.end() || !domains_.contains(advert->second.value.domain)) {
     if (waiting_.size() >= config_.instances_max || waiting_[topic].size() >= config_.subscribers_max)
       return error{errc::table_full, "subscriptions"};
-    if (!waiting_[topic].emplace(token, wish).second) return errc::already_exists;
+    if (!waiting_[topic].insert(token).second) return errc::already_exists;
     return ok();
   }
-  const bool is_new = !instances_.contains(topic);
   HANSE_TRY(auto* i, open(topic, now, out));
   if (std::ranges::binary_search(*i->subscribers, token)) return errc::already_exists;
   if (i->subscribers->size() >= config_.subscribers_max) return error{errc::table_full, "subscribers"};
   auto list = *i->subscribers;
   list.insert(std::ranges::lower_bound(list, token), token);
   i->subscribers = std::make_shared<const std::vector<subscriber_token>>(std::move(list));
-  if (!i->multicast.joined()) i->wishes[token] = wish;
-  const bool is_listed = standing_of(advert->second.value).is_listed;
-  if (is_listed) i->led_by_name.insert(token);
-  if (!is_new && wish.history > 0) {
-    const auto alone = std::make_shared<const std::vector<subscriber_token>>(1, token);
-    for (auto& event : i->multicast.history(wish.history))
-      if (!is_listed || !is_uninvited(*i, event.event.chain.publisher))
-        out.emplace_back(topic_deliver{std::move(event.event), event.id, alone, std::move(event.where)});
-  }
-  start_if_ready(*i, now);
-  review(*i, out);
+  if (standing_of(advert->second.value).is_listed) i->led_by_name.insert(token);
+  out.emplace_back(topic_review{topic});
   return ok();
+}
+
+void topics::impl::subscribe_waiting(const identity& topic, time_ms now, topics_effects& out) {
+  if (const auto tokens = waiting_.extract(topic))
+    for (const auto token : tokens.mapped()) static_cast<void>(subscribe(topic, token, now, out));
 }
 
 topics::topics(const identity& self, event_verifier& verifier, random_source& random, dissemination_registry registry,
@@ -262,14 +236,13 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
   for (const auto kind : internal::statement_kinds) impl_->note_change(kind, domain); // they count by levels
   if (d.version == 0) d.began_ms = now;
   if (impl_->digest_of(internal::statement_kind::rulings, domain) != rulings_before) impl_->tell_digests(d, false, now);
-  if (d.version == 0) impl_->roster_changed(domain, now, out);
+  if (d.version == 0) impl_->roster_changed(domain, now);
   impl_->follow_overlay(d, now);
   for (auto& [topic, i] : impl_->instances_) {
     if (i->domain != domain) continue;
     if (other) {
       auto made = impl_->registry_.make(d.view.dissemination, {impl_->self_, *i, impl_->random_}, d.view.params);
       if (made) i->spread = *std::move(made);
-      fit_graft_cache(*i->spread, impl_->config_.multicast);
     }
     impl_->refresh_members(*i, now, out);
   }
@@ -278,23 +251,15 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
   std::vector<signed_topic_advert> adverts;
   for (const auto& [topic, a] : impl_->adverts_)
     if (a.value.domain == domain) adverts.push_back(a);
-  for (const auto& a : adverts)
-    if (const auto wish = impl_->waiting_.extract(a.value.topic))
-      for (const auto& [token, wanted] : wish.mapped())
-        static_cast<void>(impl_->subscribe(a.value.topic, token, wanted, now, out));
+  for (const auto& a : adverts) impl_->subscribe_waiting(a.value.topic, now, out);
   for (const auto& a : adverts) impl_->follow_tags(a.value, now, out);
   return ok();
 }
 
 // Keeps subscribers in case the node comes back.
-void topics::domain_left(const identity& domain, time_ms, topics_effects&) {
-  for (const auto& [topic, i] : impl_->instances_) {
-    if (i->domain != domain) continue;
-    internal::subscriber_wish rest{.had = std::map<chain_key, std::uint64_t>{}};
-    for (const auto& mark : i->multicast.marks()) rest.had->emplace(mark.chain, mark.seq);
-    for (const auto token : *i->subscribers)
-      impl_->waiting_[topic].emplace(token, i->wishes.contains(token) ? i->wishes.at(token) : rest);
-  }
+void topics::domain_left(const identity& domain) {
+  for (const auto& [topic, i] : impl_->instances_)
+    if (i->domain == domain && !i->subscribers->empty()) impl_->waiting_[topic].insert_range(*i->subscribers);
   for (const auto& topic : topics_of(domain)) impl_->remove(topic);
   impl_->domains_.erase(domain);
 }
@@ -354,8 +319,8 @@ std::optional<topic_info> topics::info(const identity& topic) const {
   info.standing = impl_->standing_of(advert->value);
   if (const auto it = impl_->instances_.find(topic); it != impl_->instances_.end()) {
     info.here = true;
-    info.joined = it->second->multicast.joined();
-    info.multicast = it->second->multicast.stats();
+    info.joined = it->second->is_joined;
+    info.multicast = it->second->live.stats();
     info.dissemination = it->second->spread->stats();
     info.neighbours = it->second->spread->neighbours();
     info.eager = it->second->spread->eager();
@@ -369,24 +334,18 @@ bool topics::may_publish(const identity& topic, const identity& publisher) const
 
 std::vector<chain_mark> topics::marks(const identity& topic) const {
   const auto it = impl_->instances_.find(topic);
-  return it == impl_->instances_.end() ? std::vector<chain_mark>{} : it->second->multicast.marks();
+  return it == impl_->instances_.end() ? std::vector<chain_mark>{} : it->second->live.marks();
 }
 
-std::uint64_t topics::mark_of(const identity& topic, const chain_key& chain) const {
-  const auto it = impl_->instances_.find(topic);
-  return it == impl_->instances_.end() ? 0 : it->second->multicast.mark_of(chain);
-}
-
-expected<unit> topics::subscribe(const identity& topic, subscriber_token token, std::uint32_t history, time_ms now,
-                                 topics_effects& out) {
-  return impl_->subscribe(topic, token, {history, now}, now, out);
+expected<unit> topics::subscribe(const identity& topic, subscriber_token token, time_ms now, topics_effects& out) {
+  return impl_->subscribe(topic, token, now, out);
 }
 
 expected<unit> topics::subscribe_tag(const identity& domain, const std::string& tag, subscriber_token token,
-                                     std::uint32_t history, time_ms now, topics_effects& out) {
+                                     time_ms now, topics_effects& out) {
   if (!is_topic_tag(tag)) return error{errc::bad_value, "tag"};
   if (impl_->tags_.size() >= impl_->config_.subscribers_max) return error{errc::table_full, "subscriptions by tag"};
-  impl_->tags_.push_back({domain, tag, token, {history, now}});
+  impl_->tags_.push_back({domain, tag, token});
   for (const auto& topic : tagged(domain, tag)) impl_->follow_tags(find(topic)->value, now, out);
   return ok();
 }
@@ -406,7 +365,7 @@ void topics::impl::unsubscribe(const identity& topic, subscriber_token token, ti
   if (std::erase(list, token) == 0) return;
   it->second->led_by_name.erase(token);
   it->second->subscribers = std::make_shared<const std::vector<subscriber_token>>(std::move(list));
-  review(*it->second, out);
+  out.emplace_back(topic_review{topic});
   close_if_unused(topic, now, out);
 }
 
@@ -426,18 +385,23 @@ expected<unit> topics::add_publisher(const identity& topic, std::shared_ptr<even
                  "the topic does not list this publisher, or it lacks the domain's permission \"publish\""};
   HANSE_TRY(auto* i, impl_->open(topic, now, out));
   const auto publisher = signer->publisher();
-  HANSE_CHECK(i->multicast.add_publisher(std::move(signer), epoch));
-  if (i->publishers.insert(publisher).second && publisher != impl_->self_) impl_->roster_changed(i->domain, now, out);
+  HANSE_CHECK(i->live.add_publisher(std::move(signer), epoch));
+  if (i->publishers.insert(publisher).second && publisher != impl_->self_) impl_->roster_changed(i->domain, now);
   impl_->send_rosters(now, out); // others refuse its first event without the roster, and get it only by repair
   impl_->touched_.insert(topic);
   return ok();
+}
+
+bool topics::has_publisher(const identity& topic, const identity& publisher) const {
+  const auto it = impl_->instances_.find(topic);
+  return it != impl_->instances_.end() && it->second->publishers.contains(publisher);
 }
 
 void topics::remove_publishers(const identity& topic, time_ms now, topics_effects& out) {
   const auto it = impl_->instances_.find(topic);
   if (it == impl_->instances_.end()) return;
   it->second->publishers.clear();
-  impl_->roster_changed(it->second->domain, now, out);
+  impl_->roster_changed(it->second->domain, now);
   impl_->close_if_unused(topic, now, out);
 }
 
@@ -450,48 +414,11 @@ bool topics::is_crowded() const {
   return impl_->instances_.size() >= places - places / 64;
 }
 
-expected<unit> topics::publish(const identity& topic, const identity& publisher, shared_bytes body, event_mode mode,
-                               time_ms now) {
+expected<unit> topics::publish_unreliable(const identity& topic, const identity& publisher, shared_bytes body) {
   const auto it = impl_->instances_.find(topic);
   if (it == impl_->instances_.end()) return error{errc::not_found, "no publisher of the topic here"};
-  if (impl_->are_stores_full())
-    return error{errc::queue_full, "this node's memory is full of events that no other node has confirmed; "
-                                   "try again when the subscribers are reachable, or give the topics a log replica"};
   impl_->touched_.insert(topic);
-  it->second->published_ms = now;
-  return it->second->multicast.publish(publisher, std::move(body), mode, now);
-}
-
-bool topics::impl::is_alone(const instance& i) const {
-  // A link that was down before the last event may only have been idle.
-  const auto may_take_it = [&i](const auto& member) {
-    const auto& m = member.second;
-    return m.topics.contains(i.topic) && !m.is_away && (!m.down_ms || *m.down_ms < i.published_ms);
-  };
-  return i.started && std::ranges::none_of(domains_.at(i.domain).members, may_take_it);
-}
-
-std::uint64_t topics::hand_over(const identity& topic, time_ms now, topics_effects& out) {
-  const auto it = impl_->instances_.find(topic);
-  if (it == impl_->instances_.end() || it->second->publishers.empty() || impl_->is_alone(*it->second)) return 0;
-  auto& i = *it->second;
-  const auto events = i.multicast.hand_over(i.effects);
-  impl_->perform(i, now, out);
-  return events;
-}
-
-std::uint64_t topics::hand_over(time_ms now, topics_effects& out) {
-  std::uint64_t events = 0;
-  for (const auto& [topic, i] : impl_->instances_) events += hand_over(topic, now, out);
-  return events;
-}
-
-publisher_progress topics::progress_of(const identity& topic, const identity& publisher) const {
-  const auto it = impl_->instances_.find(topic);
-  if (it == impl_->instances_.end()) return {};
-  auto progress = it->second->multicast.progress_of(publisher);
-  if (impl_->is_alone(*it->second) && it->second->multicast.joined()) progress.handed_over = progress.published;
-  return progress;
+  return it->second->live.publish(publisher, std::move(body));
 }
 
 expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out) {
@@ -500,18 +427,21 @@ expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader&
   const auto body = in.blob(codec_size_max);
   HANSE_CHECK(in.finish());
   const auto it = instances_.find(topic);
-  if (it == instances_.end()) return error{errc::not_found, "not in this topic"};
-  auto& i = *it->second;
+  const bool is_known = it != instances_.end() || (channel == topics_channel::log && logged_.contains(topic));
+  if (!is_known || !adverts_.contains(topic)) return error{errc::not_found, "not in this topic"};
   if (channel == topics_channel::retired)
     return error{errc::unsupported_version, "the sender asks for an archive, so it is too old; upgrade it"};
+  if (channel != topics_channel::dissemination && !domain_with(adverts_.at(topic).value.domain, from))
+    return error{errc::permission_denied, "not a member of the domain"};
   if (channel == topics_channel::log) {
-    if (!domain_with(i.domain, from)) return error{errc::permission_denied, "not a member of the domain"};
     out.emplace_back(topic_log_body{topic, from, to_bytes(body)});
     return ok();
   }
-  const auto result = channel == topics_channel::dissemination ? i.spread->receive(from, body, now, i.spread_effects)
-                                                               : i.multicast.receive(from, body, now, i.effects);
-  if (i.is_on_rings && i.spread->neighbours() != i.near) refresh_members(i, now, out); // a guest has come or gone
+  auto& i = *it->second;
+  if (channel == topics_channel::forks) return receive_fork(i, from, body, out);
+  const auto result = i.spread->receive(from, body, now, i.spread_effects);
+  if (!domains_.at(i.domain).view.overlay.empty() && i.spread->neighbours() != i.near)
+    refresh_members(i, now, out); // a guest has come or gone
   perform(i, now, out);
   return result;
 }
@@ -523,12 +453,14 @@ void topics::peer_up(const identity& peer, time_ms now, topics_effects& out) {
     m->second.down_ms.reset();
     if (impl_->digest_of(internal::statement_kind::keepings, domain)) m->second.acked = 0; // it may lack a statement
     if (m->second.acked != d.version && !m->second.is_distant) impl_->tell_roster(d, m->second, now);
+    impl_->review_logs(m->second.topics, out);
   }
   for (auto& [topic, i] : impl_->instances_) {
+    if (!impl_->domain_with(i->domain, peer)) continue;
     i->spread->peer_up(peer, now, i->spread_effects);
-    i->multicast.peer_up(peer, now, i->effects);
+    impl::send_forks(*i, peer, out);
     impl_->perform(*i, now, out);
-    impl_->review(*i, out);
+    out.emplace_back(topic_review{topic});
   }
 }
 
@@ -537,8 +469,9 @@ void topics::peer_down(const identity& peer, time_ms now, topics_effects& out) {
     if (const auto m = d.members.find(peer); m != d.members.end()) m->second.down_ms = now;
   for (auto& [topic, i] : impl_->instances_) {
     i->spread->peer_down(peer, now, i->spread_effects);
+    impl_->join_if_ready(*i, now, out);
     impl_->perform(*i, now, out);
-    impl_->review(*i, out);
+    out.emplace_back(topic_review{topic});
   }
 }
 
@@ -546,16 +479,15 @@ void topics::peer_down(const identity& peer, time_ms now, topics_effects& out) {
 void topics::flush(time_ms now, topics_effects& out) {
   for (const auto& topic : impl_->touched_) {
     const auto& i = impl_->instances_.at(topic);
-    i->multicast.flush(now, i->effects);
+    i->live.flush(now, i->effects);
     impl_->perform(*i, now, out);
     i->spread->flush(now, i->spread_effects);
     impl_->perform(*i, now, out);
     impl_->timers_.erase({i->due, topic});
     if (const auto due = impl::next_timer(*i)) impl_->timers_.emplace(i->due = *due, topic);
-    impl_->count_store(*i);
+    impl_->count_cache(*i);
   }
   impl_->touched_.clear();
-  impl_->shorten_stores();
 }
 
 void topics::tick(time_ms now, topics_effects& out) {
@@ -564,14 +496,9 @@ void topics::tick(time_ms now, topics_effects& out) {
     impl_->touched_.insert(t->second);
   for (const auto& topic : impl_->touched_) {
     const auto& i = impl_->instances_.at(topic);
-    impl_->start_if_ready(*i, now);
-    const auto before = i->spread->neighbours();
+    impl_->join_if_ready(*i, now, out);
     i->spread->tick(now, i->spread_effects);
-    if (const auto after = i->spread->neighbours(); after != before) {
-      i->multicast.peers_changed(impl_->nodes_of(i->domain, topic), after, now);
-      impl_->review(*i, out);
-    }
-    i->multicast.tick(now, i->effects);
+    impl::follow_neighbours(*i, out);
     impl_->perform(*i, now, out);
   }
   flush(now, out);

@@ -1,7 +1,7 @@
 // The topics of a node: which exist, which nodes take part in them, publishing and subscribing. Start here. For every
-// topic in which this node takes part, there is a causal_multicast (order and repair) and a dissemination protocol (the
-// way through the network). Members and settings of domains come in as `topic_domain`.
-// Layout: topics_membership.cpp.
+// topic in which this node takes part, there is a dissemination protocol (the way through the network) and live_events,
+// which checks what it brings. The topic's log (domains/history) orders and repairs. Members and settings of domains
+// come in as `topic_domain`. Layout: topics_membership.cpp.
 //
 // A node takes part in a topic while it has a subscriber or publisher there. It sends a list of its topics (a roster)
 // to all members of the domain until they acknowledge it, and repeats it now and then. So events travel only among the
@@ -12,7 +12,7 @@
 #pragma once
 
 #include "hanse/protocols/dissemination/rings.hpp"
-#include "hanse/protocols/topics/causal_multicast.hpp"
+#include "hanse/protocols/topics/live_events.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/protocols/topics/topic_keeping.hpp"
 #include "hanse/protocols/topics/topic_ruling.hpp"
@@ -43,17 +43,14 @@ struct topics_config {
   std::uint32_t roster_retry_max_ms = 30'000;
   std::uint32_t roster_refresh_ms = 300'000;
   std::uint32_t roster_life_ms = 900'000; ///< a node that was silent for this long counts as taking part in nothing
-  std::uint32_t roster_wait_ms = 2000;    ///< how long a subscriber waits for the rosters of others before it joins
+  std::uint32_t roster_wait_ms = 2000;    ///< how long a node waits for the first roster of a member
   std::uint32_t catalogue_ms = 500;       ///< between two requests for the adverts of a domain; doubles after four
-  multicast_config multicast;             ///< for every topic
   std::size_t keepings_max = 65'536;      ///< pairs of a topic and a member that keeps it, or has kept it
-  /// The stored events of all topics together. Events that exist only here may take twice as much; then `publish`
-  /// fails.
-  std::size_t all_stores_bytes_max = SIZE_MAX / 2;
+  std::size_t cache_bytes_max = SIZE_MAX; ///< of the parcels that the trees of all topics keep for their neighbours
 };
 
 /// The levels of members, as their domain has them. A smaller number ranks higher.
-inline constexpr std::uint8_t topic_level_lowest = 254, topic_level_none = 255;
+inline constexpr std::uint8_t topic_level_owner = 0, topic_level_lowest = 254, topic_level_none = 255;
 
 /// What this machine needs to know about a domain.
 struct topic_domain {
@@ -71,18 +68,10 @@ struct topic_domain {
 /// Identifies a subscriber at this node. The host chooses it (for an actor or a connection).
 using subscriber_token = std::uint64_t;
 
-/// Deliver this event to the subscribers `to`, in the order of these effects.
+/// Deliver this unreliable event to the subscribers `to`.
 struct topic_deliver {
   topic_event event;
-  digest id;
   std::shared_ptr<const std::vector<subscriber_token>> to;
-  parcel_place where = {};
-};
-
-/// A join event took its place in the order of a topic with subscribers here. They do not get it, but a log needs it.
-struct topic_pass {
-  topic_event event;
-  parcel_place where;
 };
 
 /// A message from the topic's log at `from` to ours (domains/history/internal/kept_topic.hpp).
@@ -96,13 +85,13 @@ struct topic_kept {
   signed_topic_keeping keeping;
 };
 
-/// The company of a topic that has or had keepers may have changed.
+/// The company of a topic may have changed.
 struct topic_review {
   identity topic;
   std::optional<signed_replica_record> record = {}; ///< a new one; store its bytes for `restore_replica_record`
 };
 
-/// Everything that is published in `topic` from now on is delivered to the subscribers here.
+/// The members that can be reached send the events of `topic` to this node from now on.
 struct topic_joined {
   identity topic;
 };
@@ -125,8 +114,8 @@ struct topic_ruled {
   bytes stored;
 };
 
-using topics_effect = std::variant<peer_message, topic_deliver, topic_joined, topic_gap, topic_forked, topic_known,
-                                   topic_pass, peer_faulted, topic_ruled, topic_log_body, topic_kept, topic_review>;
+using topics_effect = std::variant<peer_message, topic_deliver, topic_joined, topic_forked, topic_known, topic_parcel,
+                                   peer_faulted, topic_ruled, topic_log_body, topic_kept, topic_review>;
 using topics_effects = std::vector<topics_effect>;
 
 /// The claim that a topic has to its name and tags.
@@ -155,14 +144,16 @@ struct topic_info {
 struct topic_company {
   std::vector<subscriber_token> subscribers = {};
   bool has_publishers = false;
-  bool has_joined = false;
-  std::vector<identity> near = {}; ///< the neighbours that have logs, unless their link is down
+  bool has_joined = false;            ///< this node has heard which members have logs, or has waited long enough
+  std::vector<identity> near = {};    ///< the neighbours in the topic, unless their link is down
+  std::vector<identity> holders = {}; ///< other members that have a log and can be reached
+  std::vector<identity> further = {}; ///< members that have a log, and whose link is down
 };
 
 /// The statements of ended automatic keepings that a node has forgotten.
 struct forgotten_keepings {
-  std::vector<std::pair<topic_keeping, bool>> statements; ///< true: its topic has no statement left
-  bool has_more = false;                                  ///< others are not old enough yet
+  std::vector<topic_keeping> statements;
+  bool has_more = false; ///< others are not old enough yet
 };
 
 /// Handles all topics of a node. Not thread-safe. Sans-IO. `now` must not go backwards.
@@ -184,7 +175,7 @@ public:
   /// Adds or changes a domain of this node. A change of the dissemination protocol or its parameters restarts the
   /// domain's topics here. Errors: those of dissemination_registry::make, with nothing changed.
   expected<unit> domain_changed(const identity& domain, topic_domain view, time_ms now, topics_effects& out);
-  void domain_left(const identity& domain, time_ms now, topics_effects& out);
+  void domain_left(const identity& domain);
 
   /// Returns the rosters of this node that have changed since the last call, by domain. The host passes them to the
   /// overlays, and they arrive at other members in `topic_domain::overlay`.
@@ -211,10 +202,15 @@ public:
   /// Removes a topic at all members. Its advert stays, so that it cannot return. Errors: `not_found`,
   /// `permission_denied`.
   expected<unit> remove(const identity& topic, const key_pair& key, time_ms now, topics_effects& out);
+
+  /// Takes a removal that the domain's owner or the topic's own key has signed, which also erases the topic's events at
+  /// all members. Errors: those of decode_topic_ruling, `not_found`, `permission_denied`, `stale`.
+  expected<unit> erase(byte_view ruling, time_ms now, topics_effects& out);
+
   bool is_removed(const identity& topic) const;
-  /// Whether the topic was created again after its removal. That removal still hides the topic if all members that
-  /// recorded the new creation have lost their permission.
-  bool was_created_again(const identity& topic) const;
+
+  /// Whether the topic is removed in such a way that this node has to erase its log.
+  bool is_erased(const identity& topic) const;
 
   /// Restores what a `topic_ruled` had. Errors: those of decode_topic_ruling.
   expected<unit> restore_ruling(byte_view stored);
@@ -231,21 +227,19 @@ public:
   /// The members that say that `publisher` publishes from them. Empty if this node does not take part in the topic.
   std::vector<identity> hosts_of(const identity& topic, const identity& publisher) const;
 
-  /// How far each chain of the topic was delivered here; empty if this node does not take part.
+  /// How far the recent chains of the topic are in its log; empty if this node does not take part.
   std::vector<chain_mark> marks(const identity& topic) const;
-  std::uint64_t mark_of(const identity& topic, const chain_key& chain) const; ///< 0 if it is unknown
 
   // --- subscribing ---
 
-  /// Subscribes `token`, and delivers up to `history` earlier events that are still stored. If the topic's advert or
-  /// domain is not known yet, the subscription begins when it is. Errors: `already_exists`, `table_full`.
-  expected<unit> subscribe(const identity& topic, subscriber_token token, std::uint32_t history, time_ms now,
-                           topics_effects& out);
+  /// Subscribes `token`. If the topic's advert or domain is not known yet, the subscription begins when it is.
+  /// Errors: `already_exists`, `table_full`.
+  expected<unit> subscribe(const identity& topic, subscriber_token token, time_ms now, topics_effects& out);
 
   /// Subscribes to all listed topics with the tag, also to those whose adverts come later. Errors: `bad_value` (not a
   /// tag), `table_full`.
-  expected<unit> subscribe_tag(const identity& domain, const std::string& tag, subscriber_token token,
-                               std::uint32_t history, time_ms now, topics_effects& out);
+  expected<unit> subscribe_tag(const identity& domain, const std::string& tag, subscriber_token token, time_ms now,
+                               topics_effects& out);
 
   void unsubscribe(const identity& topic, subscriber_token token, time_ms now, topics_effects& out);
   void unsubscribe(subscriber_token token, time_ms now, topics_effects& out); ///< from everything
@@ -257,6 +251,8 @@ public:
   expected<unit> add_publisher(const identity& topic, std::shared_ptr<event_signer> signer, std::uint64_t epoch,
                                time_ms now, topics_effects& out);
 
+  bool has_publisher(const identity& topic, const identity& publisher) const;
+
   /// Ends the publishers of a topic here. Without a subscriber, the node leaves the topic. Call `flush` before it.
   void remove_publishers(const identity& topic, time_ms now, topics_effects& out);
 
@@ -266,22 +262,13 @@ public:
   /// Whether few places are left for the topics that a tag or an awaited advert brings.
   bool is_crowded() const;
 
-  /// Queues an event. `flush` sends it, and delivers it to the subscribers here.
+  /// Queues an unreliable event. `flush` sends it, and delivers it to the subscribers here.
   /// Errors: `not_found`, `too_long`, `queue_full`, `permission_denied`.
-  expected<unit> publish(const identity& topic, const identity& publisher, shared_bytes body, event_mode mode,
-                         time_ms now);
+  expected<unit> publish_unreliable(const identity& topic, const identity& publisher, shared_bytes body);
 
-  /// Like causal_multicast::hand_over, for all topics in which another node may still take part.
-  std::uint64_t hand_over(time_ms now, topics_effects& out);
-  std::uint64_t hand_over(const identity& topic, time_ms now, topics_effects& out); ///< for one topic
+  // --- log replicas and logs ---
 
-  /// Like causal_multicast::progress_of. Events count as handed over if no other node can take them.
-  publisher_progress progress_of(const identity& topic, const identity& publisher) const;
-
-  // --- keepers and logs ---
-
-  /// Tells all members that this node keeps a topic. Without a retention, it ends that. If it is the last keeper,
-  /// that erases the events, unless its keeping was automatic.
+  /// Tells all members that this node keeps a topic. Without a retention, it ends that.
   /// Errors: `not_found`, `table_full`.
   expected<unit> keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
                       const key_pair& key, time_ms now, topics_effects& out);
@@ -296,8 +283,7 @@ public:
   /// Returns the statements that count, also of members that have ended their keeping.
   std::vector<topic_keeping> keepings(const identity& topic) const;
 
-  /// Signs this node's record about a topic anew if `change` changes it. It also withdraws an erasure that another
-  /// keeper contradicts. Error: `table_full`.
+  /// Signs this node's record about a topic anew if `change` changes it. Error: `table_full`.
   expected<unit> update_replica_record(const identity& topic, const std::function<void(replica_record&)>& change,
                                        const key_pair& key, time_ms now, topics_effects& out);
 
@@ -307,17 +293,11 @@ public:
 
   std::map<identity, replica_record> replica_records(const identity& topic) const; ///< by member
 
-  /// Returns when the last keeper has ended its keeping. Returns 0 if one keeps the topic, or if the last one has gone.
-  time_ms ended_ms(const identity& topic) const;
-
   /// Returns the date until which the events of a topic are erased, or 0.
   time_ms erased_ms(const identity& topic) const;
 
   /// False while the members that can be reached may still tell this node of keepers.
   bool knows_keepers(const identity& domain, time_ms now) const;
-
-  /// Whether a member is out of touch, and so may keep a topic without this node's knowledge.
-  bool may_miss_keepers(const identity& domain) const;
 
   /// Returns how many other members have shown since `since_ms` that this node has all their keepings.
   keeper_agreement agreement_on_keepers(const identity& domain, time_ms since_ms) const;
@@ -330,13 +310,20 @@ public:
   /// Whether a name has led the subscriber to this topic, and the topic's key has brought in the publisher afterwards.
   bool is_uninvited(const identity& topic, subscriber_token token, const identity& publisher) const;
 
-  /// As those of causal_multicast. They do nothing unless this node takes part in the topic.
-  void rely_on_log(const identity& topic, std::function<std::uint64_t(const chain_key&)> top_of);
-  void follow_log(const identity& topic, const logged_events& events, time_ms now, topics_effects& out);
-  std::vector<multicast_deliver> stored_events(const identity& topic, std::size_t count = SIZE_MAX) const;
+  /// Whether a publisher is neither a member nor listed by the topic, so that its chains have ended.
+  bool has_departed(const identity& topic, const identity& publisher) const;
+
+  /// Says whether this node has a log of the topic. Members may ask that log even while this node takes no part.
+  void set_logged(const identity& topic, bool has_log, time_ms now);
+
+  /// These three do nothing unless this node takes part in the topic. The log calls them for the events that it has
+  /// stored, for the parcels among them that were published here, and for a fork that it has found.
+  void note_logged(const identity& topic, const chain_mark& top);
+  void broadcast(const identity& topic, const shared_bytes& parcel, time_ms now, topics_effects& out);
+  void report_fork(const identity& topic, const fork_proof& proof, topics_effects& out);
 
   /// Sends `body` to the topic's log at `to`.
-  void tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const;
+  static void tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out);
 
   /// Returns a body for `receive` for each advert and each statement of a domain, the adverts first.
   std::vector<bytes> statements_of(const identity& domain) const;
@@ -359,8 +346,6 @@ public:
   std::optional<time_ms> next_timer() const;
 
 private:
-  time_ms erased_by_ending(const identity& topic, bool needs_records) const;
-
   class impl;
   std::unique_ptr<impl> impl_;
 };

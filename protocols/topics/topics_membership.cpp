@@ -4,7 +4,7 @@
 //   roster ack 1      [domain, roster version, catalogue]
 //   adverts 2         [[advert, …]]
 //   catalogue want 3  [domain]
-//   inner 4           [topic, channel, body]     of dissemination (0), causal multicast (1) or logs (3); 2 is retired
+//   inner 4           [topic, channel, body]     of dissemination (0), forks (1) or logs (3); 2 is retired
 // The other kinds, and the marks of a roster that belong to them, are in topics_statements.cpp.
 // Among its topics, a roster has a `host_mark` for each engine that publishes from the sender in its own name.
 // A catalogue is a hash of all adverts of a domain that the sender knows. Different hashes show that adverts differ.
@@ -22,8 +22,9 @@
 //
 // A node that has valid rulings lists their digest among the topics of its roster. The digest is the byte `02`,
 // `hanse-rulings-v1`, and the last 16 bytes of the BLAKE2b-256 of these rulings, ascending by topic. The digests of
-// keepings and of records begin with `hanse-keepers-v1` and `hanse-replica-v1`. A node that has logs also lists the
-// byte `02` and the BLAKE2b-256 of `hanse-log-v1`.
+// keepings and of records begin with `hanse-keepers-v1` and `hanse-replica-v1`. A node also lists the byte `02` and
+// the BLAKE2b-256 of `hanse-log-v1`, and likewise of `hanse-log-v2`. If it has a log of a topic and takes no part, it
+// lists that hash of `hanse-holder-v1` and the topic's identity.
 //
 // A catalogue is the BLAKE2b-256 of all adverts of the domain, ascending by topic. Each contributes its topic and its
 // version (8 bytes, big-endian).
@@ -117,16 +118,13 @@ std::vector<identity> topics::impl::nodes_of(const identity& domain, const ident
   return nodes;
 }
 
-bool topics::impl::heard_all(const domain_state& d) const {
-  return std::ranges::all_of(d.members, [](const auto& m) { return m.second.version || m.second.is_away; });
-}
-
 // Sends the new roster to all members soon.
-void topics::impl::roster_changed(const identity& domain, time_ms now, topics_effects&) {
+void topics::impl::roster_changed(const identity& domain, time_ms now) {
   const auto it = domains_.find(domain);
   if (it == domains_.end()) return;
   it->second.version = std::min(internal::rising_number::after(it->second.version, now), wire_number_max);
-  const auto pause_ms = instances_.size() > short_roster_max ? instances_.size() / 4 : 0;
+  const auto size = std::max(instances_.size(), logged_.size());
+  const auto pause_ms = size > short_roster_max ? std::min(size, config_.instances_max) / 4 : 0;
   for (auto& [id, m] : it->second.members)
     if (!m.is_distant) tell_roster(it->second, m, std::max(now, m.sent_ms + pause_ms));
 }
@@ -170,7 +168,7 @@ void topics::impl::tell_roster(domain_state& d, internal::roster_entry& m, time_
 }
 
 std::vector<identity> topics::impl::own_topics(const identity& domain) const {
-  std::vector<identity> mine{internal::log_mark()};
+  std::vector<identity> mine{internal::log_mark(), internal::every_log_mark()};
   std::set<identity> engines;
   for (const auto& [topic, i] : instances_) {
     if (i->domain != domain) continue;
@@ -180,6 +178,10 @@ std::vector<identity> topics::impl::own_topics(const identity& domain) const {
   engines.erase(self_);
   for (const auto& engine : engines)
     if (mine.size() < roster_topics_max) mine.push_back(host_mark(engine));
+  for (const auto& [topic, mark] : logged_)
+    if (const auto advert = adverts_.find(topic); advert != adverts_.end() && advert->second.value.domain == domain)
+      if (!instances_.contains(topic) && mine.size() + internal::statement_kinds.size() < roster_topics_max)
+        mine.push_back(mark);
   std::ranges::sort(mine);
   return mine;
 }
@@ -271,8 +273,10 @@ expected<unit> topics::impl::receive_roster(const identity& from, msgpack_reader
   std::set<identity> changed;
   std::ranges::set_symmetric_difference(m.topics, listed, std::inserter(changed, changed.end()));
   m.topics = std::move(listed);
+  review_logs(changed, out);
   for (auto& [topic, i] : instances_)
-    if (i->domain == domain && (changed.contains(topic) || !i->started)) refresh_members(*i, now, out);
+    if (i->domain == domain && (changed.contains(topic) || changed.contains(i->holder_mark) || !i->knows_members))
+      refresh_members(*i, now, out);
   return ok();
 }
 
@@ -288,7 +292,7 @@ expected<unit> topics::impl::receive_ack(const identity& from, msgpack_reader& i
   if (version > m.received && version <= d->version) {
     m.received = version;
     for (auto& [topic, i] : instances_)
-      if (i->domain == domain) start_if_ready(*i, now);
+      if (i->domain == domain) join_if_ready(*i, now, out);
   }
   if (version != d->version || m.acked == version || m.lacks_digests) return ok();
   m.acked = version;
@@ -368,8 +372,7 @@ bool topics::impl::take_advert(signed_topic_advert advert, const std::optional<i
   if (!from)
     for (const auto& [id, m] : d->second.members)
       if (!m.is_distant) send_adverts(id, {advert.wire}, out);
-  if (const auto wish = waiting_.extract(topic))
-    for (const auto& [token, wanted] : wish.mapped()) static_cast<void>(subscribe(topic, token, wanted, now, out));
+  subscribe_waiting(topic, now, out);
   follow_tags(advert.value, now, out);
   return true;
 }

@@ -6,9 +6,12 @@
 #include <algorithm>
 #include <cassert>
 
-// When a topic is created again, all members with the permission `expel` record that. So the topic stays even if its
-// new creator later loses the permission. If none of those members is left, the old removal takes effect again, but
-// erases no further events.
+// A member with the permission `expel` can remove a topic, but the other members keep their logs. Only a removal that
+// the owner or the topic's own key has signed erases them.
+//
+// When an erased topic is created again, all members with the permission `expel` record that. So the topic stays even
+// if its new creator later loses the permission. If none of those members is left, the old removal takes effect again,
+// but erases no further events.
 
 namespace hanse {
 
@@ -22,24 +25,38 @@ bool may_remove_in(const topic_domain& view, const identity& node) {
   return level_in(view, node) <= view.remove_level_max;
 }
 
+} // namespace
+
+// --- what the rulings mean ---
+
+/// Every member can derive the key of a name-only topic, so that key proves nothing.
+bool topics::impl::is_signed_by_topic(const topic_ruling& r) const {
+  const auto advert = r.by == r.topic ? adverts_.find(r.topic) : adverts_.end();
+  return advert != adverts_.end() && r.verdict == topic_verdict::removed && !is_named_topic(advert->second.value);
+}
+
+bool topics::impl::is_final(const topic_domain& view, const topic_ruling& r) const {
+  return may_remove_in(view, r.by) || is_signed_by_topic(r);
+}
+
 /// A ruling counts as long as its member has the permission, so an expulsion ends it.
-bool is_valid_in(const topic_domain& view, const topic_ruling& r) {
-  if (may_remove_in(view, r.by)) return true;
-  return r.verdict != topic_verdict::removed && level_in(view, r.by) <= view.publish_level_max;
+bool topics::impl::is_valid_in(const topic_domain& view, const topic_ruling& r) const {
+  return is_final(view, r) || (r.verdict != topic_verdict::removed && level_in(view, r.by) <= view.publish_level_max);
 }
 
 /// Orders the valid rulings of a topic. The latest of those who may remove topics wins, or else that of the best level.
-bool prevails_in(const topic_domain& view, const topic_ruling& a, const topic_ruling& b) {
-  const bool is_final = may_remove_in(view, a.by);
-  if (is_final != may_remove_in(view, b.by)) return is_final;
-  if (is_final) return std::tie(a.at_ms, a.by, a.verdict) > std::tie(b.at_ms, b.by, b.verdict);
+bool topics::impl::prevails_in(const topic_domain& view, const topic_ruling& a, const topic_ruling& b) const {
+  if (is_final(view, a) != is_final(view, b)) return is_final(view, a);
+  if (is_final(view, a)) return std::tie(a.at_ms, a.by, a.verdict) > std::tie(b.at_ms, b.by, b.verdict);
   return std::tuple{level_in(view, a.by), a.at_ms, a.by, a.verdict} <
          std::tuple{level_in(view, b.by), b.at_ms, b.by, b.verdict};
 }
 
-} // namespace
-
-// --- what the rulings mean ---
+bool topics::impl::erases(const topic_ruling& r) const {
+  const auto d = domains_.find(r.domain);
+  const bool is_of_owner = d != domains_.end() && level_in(d->second.view, r.by) == topic_level_owner;
+  return r.verdict == topic_verdict::removed && (is_of_owner || is_signed_by_topic(r));
+}
 
 // A node that was away still has the removal, and the ruling that has replaced it may have lost its validity.
 bool topics::impl::is_in_force(const topic_domain& view, const topic_ruling& r) const {
@@ -85,23 +102,21 @@ void topics::impl::follow_tags(const topic_advert& advert, time_ms now, topics_e
   const auto standing = standing_of(advert);
   const bool has_capacity =
       standing.creator || instances_.contains(advert.topic) || instances_.size() < config_.instances_max / 2;
-  for (auto& t : tags_) {
+  for (const auto& t : tags_) {
     if (t.domain != advert.domain) continue;
     if (!standing.is_listed) {
-      const auto here = instances_.find(advert.topic);
-      if (here != instances_.end() && here->second->led_by_name.contains(t.token))
-        t.wish.since_ms = now + clock_skew_max_ms; // if the topic is listed again, no event must come twice
       unsubscribe(advert.topic, t.token, now, out);
     } else if (has_capacity && std::ranges::binary_search(advert.tags, t.tag)) {
-      static_cast<void>(subscribe(advert.topic, t.token, t.wish, now, out)); // it may be subscribed already
+      static_cast<void>(subscribe(advert.topic, t.token, now, out)); // it may be subscribed already
     }
   }
 }
 
-bool topics::was_created_again(const identity& topic) const {
-  const auto* advert = find(topic);
-  const auto* kept = advert != nullptr ? impl_->ruling_of(advert->value) : nullptr;
-  return kept != nullptr && kept->ruling.value.at_ms <= impl_->erased_by_removal(topic, keepings(topic));
+// An earlier removal counts again if the topic's new creator is expelled, but the log has the later topic's events.
+bool topics::is_erased(const identity& topic) const {
+  if (!is_removed(topic)) return false;
+  const auto& removal = impl_->ruling_of(find(topic)->value)->ruling.value;
+  return (impl_->erases(removal) || removal.by == impl_->self_) && removal.at_ms > erased_ms(topic);
 }
 
 bool topics::is_removed(const identity& topic) const {
@@ -129,7 +144,7 @@ void topics::impl::rule(const topic_advert& advert, topic_verdict verdict, const
   const auto before = rulings_.find({advert.domain, advert.topic});
   const auto d = domains_.find(advert.domain);
   auto latest_ms = ended_removal_ms(advert.topic);
-  if (before != rulings_.end() && d != domains_.end() && may_remove_in(d->second.view, before->second.ruling.value.by))
+  if (before != rulings_.end() && d != domains_.end() && is_final(d->second.view, before->second.ruling.value))
     latest_ms = std::max(latest_ms, before->second.ruling.value.at_ms);
   const auto at_ms = internal::rising_number::after(latest_ms, now);
   keep_ruling(sign(topic_ruling{self_, at_ms, advert.domain, advert.topic, verdict}, key), now, out);
@@ -168,10 +183,11 @@ expected<unit> topics::create(byte_view wire, const key_pair& key, time_ms now, 
   const auto* view = d == impl_->domains_.end() ? nullptr : &d->second.view;
   if (const auto* kept = impl_->ruling_of(advert)) {
     const auto& known = kept->ruling.value;
-    if (known.verdict == topic_verdict::removed) {
+    if (impl_->erases(known)) {
       const auto note_removal = [at_ms = std::min(known.at_ms, now)](replica_record& r) { r.removed_ms = at_ms; };
       HANSE_CHECK(update_replica_record(topic, note_removal, key, now, out)); // the new ruling replaces the removal
-    } else if (view == nullptr || level_in(*view, impl_->self_) >= level_in(*view, known.by)) {
+    } else if (known.verdict != topic_verdict::removed &&
+               (view == nullptr || level_in(*view, impl_->self_) >= level_in(*view, known.by))) {
       return ok();
     }
   }
@@ -201,6 +217,21 @@ expected<unit> topics::remove(const identity& topic, const key_pair& key, time_m
     return error{errc::permission_denied,
                  "only a member with the permission \"expel\" in the topic's domain can remove it; ask an introducer"};
   if (!impl_->is_removed(found->value)) impl_->rule(found->value, topic_verdict::removed, key, now, out);
+  return ok();
+}
+
+expected<unit> topics::erase(byte_view ruling, time_ms now, topics_effects& out) {
+  HANSE_TRY(const auto removal, decode_topic_ruling(ruling));
+  const auto& r = removal.value;
+  if (find(r.topic) == nullptr || !impl_->domains_.contains(r.domain))
+    return error{errc::not_found, "no topic of that identity is known here"};
+  if (!impl_->erases(r))
+    return error{errc::permission_denied, "only the key of the domain's owner can erase a topic, or the topic's key if "
+                                          "it has its own; leave the key out to remove the topic without erasing it"};
+  HANSE_TRY(const auto fate, impl_->take_ruling(r.domain, ruling, now, out));
+  if (fate != internal::statement_fate::taken)
+    return error{errc::stale, "the removal is dated before the topic's creation, or in the future; correct the clock"};
+  impl_->tell_digests(impl_->domains_.at(r.domain), false, now);
   return ok();
 }
 

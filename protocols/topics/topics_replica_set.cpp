@@ -1,4 +1,4 @@
-// The topics of a node: which members keep them, and what the host of a topic's log needs to know.
+// The topics of a node: which members keep them.
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 
 #include <algorithm>
@@ -12,12 +12,6 @@ namespace {
 constexpr std::uint32_t keepings_awaited_tries = 4; ///< a first event waits for so many requests
 
 } // namespace
-
-const identity& internal::log_mark() {
-  static const auto feature_flag =
-      identity::trusted(identity_kind::composite, blake2b_256(as_byte_view("hanse-log-v1")).bytes);
-  return feature_flag;
-}
 
 // --- what the statements mean ---
 
@@ -57,16 +51,6 @@ bool topics::knows_keepers(const identity& domain, time_ms now) const {
   return d == impl_->domains_.end() || impl_->knows_keepers(d->second, now);
 }
 
-bool topics::may_miss_keepers(const identity& domain) const {
-  const auto is_out_of_touch = [](const auto& member) {
-    const auto& m = member.second;
-    return m.is_distant ? m.is_away : !m.roster_ms || m.down_ms.has_value();
-  };
-  const auto d = impl_->domains_.find(domain);
-  return d != impl_->domains_.end() && (d->second.statements[statement_kind::keepings].differs ||
-                                        std::ranges::any_of(d->second.members, is_out_of_touch));
-}
-
 keeper_agreement topics::agreement_on_keepers(const identity& domain, time_ms since_ms) const {
   const auto d = impl_->domains_.find(domain);
   if (d == impl_->domains_.end()) return keeper_agreement::none;
@@ -76,10 +60,6 @@ keeper_agreement topics::agreement_on_keepers(const identity& domain, time_ms si
   };
   if (std::ranges::all_of(d->second.members, agrees)) return keeper_agreement::all;
   return std::ranges::any_of(d->second.members, agrees) ? keeper_agreement::some : keeper_agreement::none;
-}
-
-void topics::impl::review(const instance& i, topics_effects& out) const {
-  if (keepings_.contains({i.domain, i.topic})) out.emplace_back(topic_review{i.topic});
 }
 
 // --- statements of this node ---
@@ -101,27 +81,19 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
   if (d == impl_->domains_.end()) return error{errc::not_found, "this node is not in the topic's domain"};
   topic_keeping k{
       impl_->self_, now, d->first, topic, retention.has_value(), has_disk, retention.value_or(topic_retention{})};
-  bool has_kept = false, has_other_replica = false;
   for (const auto& earlier : keepings(topic)) {
-    (earlier.by == k.by ? has_kept : has_other_replica) |= earlier.keeps && !is_automatic(earlier.retention);
     if (earlier.by != k.by) continue;
     k.at_ms = internal::rising_number::after(earlier.at_ms, now);
     k.gets_files = k.keeps && earlier.gets_files;
     if (!k.keeps && is_automatic(earlier.retention)) k.retention = earlier.retention; // so that it can be forgotten
   }
-  const auto inherited_ms = erased_by_ending(topic, false);
-  const auto removed_ms = impl_->erased_by_removal(topic, keepings(topic));
+  const auto removed_ms = impl_->erased_by_removal(topic, keepings(topic)); // as the earlier replicas say
   const auto follow_keeping = [&](replica_record& r) {
-    if (k.keeps && !has_kept) {
-      r.erased_ms = inherited_ms;
-      r.removed_ms = removed_ms;
-    }
+    if (k.keeps) r.removed_ms = std::max(r.removed_ms, removed_ms);
     if (k.keeps) return;
-    if (has_kept) r.erased_ms = has_other_replica ? 0 : now;
     r.holes.clear();
     r.linked.reset();
   };
-  if (k.keeps) k.at_ms = std::max(k.at_ms, inherited_ms + 1);
   const auto statement = sign(k, key);
   if (!impl_->store_keeping(statement)) return error{errc::table_full, "the log replicas of topics"};
   HANSE_CHECK(update_replica_record(topic, follow_keeping, key, now, out));
@@ -157,7 +129,7 @@ forgotten_keepings topics::forget_ended_keepings(time_ms now) {
       statements.erase(k.by);
       impl_->keeping_shares_.give_back(k.by == impl_->self_ ? identity{} : k.by);
       impl_->note_change(statement_kind::keepings, k.domain);
-      result.statements.emplace_back(k, statements.empty());
+      result.statements.push_back(k);
     }
     entry = statements.empty() ? impl_->keepings_.erase(entry) : std::next(entry);
   }
@@ -189,55 +161,6 @@ expected<internal::statement_fate> topics::impl::take_keeping(const identity& do
   if (!store_keeping(keeping)) return ignored;
   out.emplace_back(topic_kept{keeping});
   return taken;
-}
-
-// --- for the host of a log ---
-
-topic_company topics::company_of(const identity& topic) const {
-  const auto it = impl_->instances_.find(topic);
-  if (it == impl_->instances_.end()) return {};
-  const auto& i = *it->second;
-  topic_company company{*i.subscribers, !i.publishers.empty(), i.multicast.joined()};
-  const auto& members = impl_->domains_.at(i.domain).members;
-  for (const auto& node : i.spread->neighbours())
-    if (const auto m = members.find(node);
-        m != members.end() && !m->second.down_ms && m->second.topics.contains(internal::log_mark()))
-      company.near.push_back(node);
-  return company;
-}
-
-// A node that may publish gains nothing by lying about who else could.
-bool topics::may_vouch(const identity& topic, const identity& node) const {
-  const auto* advert = find(topic);
-  const auto* d = advert ? impl_->domain_with(advert->value.domain, node) : nullptr;
-  return d && (may_publish(topic, node) || (d->view.level_of && d->view.level_of(node) <= d->view.remove_level_max));
-}
-
-bool topics::is_uninvited(const identity& topic, subscriber_token token, const identity& publisher) const {
-  const auto it = impl_->instances_.find(topic);
-  return it != impl_->instances_.end() && it->second->led_by_name.contains(token) && may_publish(topic, publisher) &&
-         impl_->is_uninvited(*it->second, publisher);
-}
-
-void topics::rely_on_log(const identity& topic, std::function<std::uint64_t(const chain_key&)> top_of) {
-  if (const auto it = impl_->instances_.find(topic); it != impl_->instances_.end())
-    it->second->multicast.rely_on_log(std::move(top_of));
-}
-
-void topics::follow_log(const identity& topic, const logged_events& events, time_ms now, topics_effects& out) {
-  const auto it = impl_->instances_.find(topic);
-  if (it == impl_->instances_.end()) return;
-  it->second->multicast.follow_log(events, now, it->second->effects);
-  impl_->perform(*it->second, now, out);
-}
-
-std::vector<multicast_deliver> topics::stored_events(const identity& topic, std::size_t count) const {
-  const auto it = impl_->instances_.find(topic);
-  return it == impl_->instances_.end() ? std::vector<multicast_deliver>{} : it->second->multicast.stored_events(count);
-}
-
-void topics::tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const {
-  impl::wrap(to, topic, internal::topics_channel::log, body, out);
 }
 
 } // namespace hanse

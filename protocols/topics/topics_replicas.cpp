@@ -28,47 +28,6 @@ std::map<identity, replica_record> topics::replica_records(const identity& topic
   return valid;
 }
 
-// Only the last replica knows that it is the last. Other nodes may never have heard of one that has gone since.
-time_ms topics::ended_ms(const identity& topic) const {
-  const auto valid = keepings(topic);
-  if (valid.empty() || std::ranges::any_of(valid, &topic_keeping::keeps)) return 0;
-  const auto records = replica_records(topic);
-  time_ms last_end = 0, last_keeping = 0;
-  for (const auto& [member, k] : impl_->keepings_.at({valid.front().domain, topic})) {
-    if (k.value.keeps) last_keeping = std::max(last_keeping, k.value.at_ms);
-    if (const auto r = records.find(member); !k.value.keeps && r != records.end() && r->second.erased_ms != 0)
-      last_end = std::max(last_end, k.value.at_ms);
-  }
-  return last_end > last_keeping ? last_end : 0;
-}
-
-/// Also counts the records of expelled members, which only the nodes have that heard them in time.
-time_ms topics::impl::latest_in_records(const identity& topic, time_ms replica_record::* date) const {
-  const auto advert = adverts_.find(topic);
-  const auto all = advert != adverts_.end() ? replicas_.find({advert->second.value.domain, topic}) : replicas_.end();
-  time_ms latest = 0;
-  if (all != replicas_.end())
-    for (const auto& [member, r] : all->second) latest = std::max(latest, r.value.*date);
-  return latest;
-}
-
-/// Returns the latest erasure by an ending that no replica contradicts. A replica whose record does not answer that
-/// erasure yet contradicts it if it was keeping at that date, or with `needs_records`. An automatic replica has
-/// no say, because it begins as soon as it hears of the ending, which may be before it hears of the erasure.
-time_ms topics::erased_by_ending(const identity& topic, bool needs_records) const {
-  const auto records = replica_records(topic);
-  const auto latest = impl_->latest_in_records(topic, &replica_record::erased_ms);
-  auto agreed = latest;
-  for (const auto& k : keepings(topic)) {
-    if (!k.keeps || is_automatic(k.retention)) continue;
-    if (const auto r = records.find(k.by); r != records.end() && (needs_records || r->second.at_ms > latest))
-      agreed = std::min(agreed, r->second.erased_ms);
-    else if (needs_records || k.at_ms <= latest)
-      agreed = 0;
-  }
-  return agreed;
-}
-
 /// Returns the date of the latest removal after which the topic was created again, by the word of a member that may
 /// remove topics. All such members repeat it, so that it outlasts the creator's permission.
 time_ms topics::impl::ended_removal_ms(const identity& topic) const {
@@ -91,14 +50,15 @@ time_ms topics::impl::erased_by_removal(const identity& topic, const std::vector
     const auto r = records.find(member);
     return r != records.end() ? r->second.value.removed_ms : 0;
   };
-  auto agreed = latest_in_records(topic, &replica_record::removed_ms);
+  time_ms agreed = 0; // the records of expelled members count, too
+  for (const auto& [member, r] : all->second) agreed = std::max(agreed, r.value.removed_ms);
   for (const auto& k : keepings)
     if (k.keeps) agreed = std::min(agreed, date_of(k.by));
   return std::max({agreed, date_of(self_), ended_removal_ms(topic)});
 }
 
 time_ms topics::erased_ms(const identity& topic) const {
-  return std::max(erased_by_ending(topic, true), impl_->erased_by_removal(topic, keepings(topic)));
+  return impl_->erased_by_removal(topic, keepings(topic));
 }
 
 // --- the record of this node ---
@@ -126,8 +86,7 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   auto after = before;
   const auto statements = keepings(topic);
   const bool keeps = std::ranges::any_of(statements, [this](const auto& k) { return k.keeps && k.by == impl_->self_; });
-  if (const auto agreed = erased_by_ending(topic, false); agreed < after.erased_ms)
-    after.erased_ms = keeps ? agreed : 0;
+  if (keeps) after.erased_ms = 0;
   const auto& view = d->second.view;
   if (keeps)
     after.removed_ms = impl_->erased_by_removal(topic, statements);
@@ -136,11 +95,9 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   change(after);
   after.holes.resize(std::min(after.holes.size(), replica_holes_max));
   if (after.linked) after.linked->resize(std::min(after.linked->size(), replica_links_max));
-  // A replica that does not follow an erasure has to say so afterwards.
-  const auto claimed_ms = keeps ? impl_->latest_in_records(topic, &replica_record::erased_ms) : 0;
   const bool lacks_date = own != records.end() && before.at_ms == 0; // see restore_replica_record
-  if (after == before && !lacks_date && (claimed_ms <= after.erased_ms || claimed_ms < before.at_ms)) return ok();
-  after.at_ms = std::max({now, before.at_ms + 1, claimed_ms + 1, after.erased_ms, after.removed_ms});
+  if (after == before && !lacks_date) return ok();
+  after.at_ms = std::max({now, before.at_ms + 1, after.erased_ms, after.removed_ms});
   const auto record = sign(after, key);
   if (!impl_->store_replica_record(record)) return error{errc::table_full, "the log replicas of topics"};
   out.emplace_back(topic_review{topic, record});

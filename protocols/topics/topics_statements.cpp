@@ -220,7 +220,7 @@ expected<unit> topics::impl::receive_statements(topics_kind message, const ident
     d->statements[kind].ask_at = now;
     want_statements(kind, domain, *d, now, out);
     for (auto& [topic, i] : instances_)
-      if (i->domain == domain) start_if_ready(*i, now);
+      if (i->domain == domain) join_if_ready(*i, now, out);
   }
   if (updates.empty()) return ok();
   if (kind != statement_kind::keepings) {

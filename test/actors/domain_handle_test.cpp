@@ -294,7 +294,7 @@ TEST_CASE_FIXTURE(small_lab, "one node: the first subscription to a new topic do
   w.run_for(3000);
   const auto began_ms = w.now_ms();
   must(b->topic<diary_actor>("new").subscribe([](const std::string&) {}));
-  CHECK(w.now_ms() - began_ms < multicast_config{}.join_alone_ms / 4);
+  CHECK(w.now_ms() - began_ms < 250);
 }
 
 TEST_CASE_FIXTURE(small_lab, "one node: values are set, read, listed, erased and watched at all members") {

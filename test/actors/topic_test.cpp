@@ -331,10 +331,9 @@ TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are
     REQUIRE(archive);
     CHECK(archive->events == all.size());
   }
-  auto a = host(112, {.data_dir = dir.path}); // what it had at hand is gone: nobody else took part
+  auto a = host(112, {.data_dir = dir.path});
   REQUIRE(b->node->add(a->node->ticket()));
   REQUIRE(joins(*a, topic));
-  CHECK(a->topics->report(topic)->info.multicast.stored == 0);
   CHECK(a->topics->report(topic)->archive->events == all.size());
   CHECK(a->topics->report(topic)->archive->lost == 0);
 

@@ -71,8 +71,7 @@ struct node_pair : test::node_process {
   std::string ticket; ///< of the node
   std::uint16_t port = 0;
   signed_domain_advert domain_advert;
-  json subscription;       ///< of the process
-  std::uint64_t epoch = 0; ///< of the publisher here
+  json subscription; ///< of the process
   system_random random;
 
   node_pair() {
@@ -168,11 +167,8 @@ struct node_pair : test::node_process {
       const auto events =
           ask("topic_events", {{"subscription", subscription}, {"count", 256}, {"wait_ms", 5000}}).at("events");
       if (events.empty()) break;
-      for (const auto& e : events) {
-        if (e.at("publisher") != to_string(honest->id())) continue;
-        ++delivered;
-        epoch = e.at("epoch");
-      }
+      for (const auto& e : events)
+        if (e.at("publisher") == to_string(honest->id())) ++delivered;
     }
     return delivered / static_cast<double>(count);
   }
@@ -287,7 +283,6 @@ bool has_throttled_strangers(const node_pair& attacked) {
 void check_traces(const node_pair& attacked) {
   const auto drops = attacked.ask("counters").at("drops");
   const auto blocks = attacked.ask("block_stat").at("domains").at(0);
-  const auto said = text_of(attacked.folder() / "hostile.log");
   MESSAGE("refused: " << drops.dump() << "; blocks kept: " << blocks.at("kept").dump());
   CHECK(text_of(attacked.log()).find("others want to connect") != std::string::npos); // silent connections
   CHECK(drops.value("schema_mismatch", 0) > 20);              // the engine got the empty messages with invented causes
@@ -298,7 +293,6 @@ void check_traces(const node_pair& attacked) {
   const auto peers = attacked.ask("peers").at("peers");
   CHECK(std::ranges::any_of(
       peers, [](const json& p) { return p.value("name", "") == "repeater" && p.at("received") > 200'000; }));
-  CHECK(said.find("has asked the liar") != std::string::npos);
   CHECK(blocks.at("kept") > 1000);
   CHECK(blocks.at("kept") < block_quota_bytes / 4 / 1000); // each counts as 1 KiB
   CHECK(std::filesystem::file_size(attacked.folder() / "data/blocks.db") < block_quota_bytes / 4);
@@ -310,7 +304,7 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
   node_pair attacked, undisturbed;
   bystander nobody;
   const auto share_link = attacked.nested_manifests();
-  attacked.admit(test::hostile::liar, 3);
+  attacked.admit(test::hostile::absent, 3);
   attacked.admit(test::hostile::hoarder, 4);
   const auto measure = [&](const std::string& when, std::chrono::seconds length) {
     auto other = std::async(std::launch::async, [&] { return undisturbed.measure(length); });
@@ -337,8 +331,7 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
   const auto name = loopback_name();
   const auto hostile =
       test::start_program({HANSE_HOSTILE_PEER, std::to_string(attacked.port), to_string(attacked.echo),
-                           to_string(attacked.caller), std::to_string(nobody.port), name, to_string(attacked.domain),
-                           to_string(attacked.topic), to_string(attacked.honest->id()), std::to_string(attacked.epoch)},
+                           to_string(attacked.caller), std::to_string(nobody.port), name, to_string(attacked.domain)},
                           attacked.folder() / "hostile.log");
   const auto open_attack = [&] {
     CHECK(measure("while the attackers use up their allowances", 2s).first.answered >= 0.8);
@@ -346,8 +339,6 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
   open_attack();
   CHECK(attacked.ask("counters").at("drops").value("bad_signature", 0) < 250); // a full allowance lets in 300 at once
   for (int step = 0; step < 10 && !has_throttled_strangers(attacked); ++step) open_attack(); // longer on a slow machine
-  const auto published = attacked.member.topics->report(attacked.topic)->info.multicast.published;
-  CHECK(eventually([&] { return attacked.topic_state().at("delivered") > published; })); // the liar's event, too
   attacked.subscribe();
   auto content = std::async(std::launch::async, [&] {
     CHECK(undisturbed.shares_content());

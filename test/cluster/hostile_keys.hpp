@@ -6,7 +6,7 @@
 namespace hanse::test {
 
 enum class hostile : std::uint8_t {
-  liar,    ///< a member that lies in a topic
+  absent,  ///< a member that has stopped
   hoarder, ///< a member that stores tiny blocks
   decoy,   ///< a node that exists only in an advert
 };

@@ -1,18 +1,14 @@
 // A program that does to a node what strangers and members can do to stop it, all at once, for a minute. Usage:
-//   hostile_peer PORT ENGINE OTHER BYSTANDER NAME DOMAIN TOPIC PUBLISHER EPOCH
+//   hostile_peer PORT ENGINE OTHER BYSTANDER NAME DOMAIN
 // PORT: of the node. ENGINE: runs there. OTHER: an engine elsewhere that ENGINE talks to. BYSTANDER: a port whose owner
 // has nothing to do with all this. NAME: a host name of the loopback address. DOMAIN: has the node and the hostile
-// members of hostile_keys.hpp. PUBLISHER publishes in TOPIC with that EPOCH.
-// It prints a line when the node reacts to an attack that leaves no trace in the node's counters.
+// members of hostile_keys.hpp.
 #include "cluster/hostile_keys.hpp"
 #include "kit/raw_peer.hpp"
 
 #include "hanse/domains/storage/block_message.hpp"
-#include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
-#include "hanse/protocols/wire/internal/wire_fields.hpp"
 
-#include <cstdio>
 #include <cstdlib>
 #include <sys/resource.h>
 #include <thread>
@@ -25,18 +21,12 @@ namespace {
 const protocol_id echo{"echo", 1, 0};
 
 std::uint16_t port;
-identity engine, other, domain, topic;
-chain_key publisher;
+identity engine, other, domain;
 std::string bystander, bystander_by_name;
 
 random_source& random_numbers() {
   static thread_local system_random random;
   return random;
-}
-
-void say(const char* line) {
-  std::puts(line);
-  std::fflush(stdout);
 }
 
 void pause_ms(int ms) {
@@ -162,42 +152,6 @@ void tell_as_member(raw_peer& peer, const protocol_id& protocol, bytes body) {
   peer.send(peer.key(), {e});
 }
 
-/// As a member, says that the publisher is at the highest possible event: in the answer to each join, and in an event
-/// that depends on it.
-void lie_in_topic() {
-  using namespace internal;
-  const protocol_id protocol{std::string{topics_protocol_name}, 1, 0};
-  const auto wrapped = [](const multicast_control& control) {
-    return encode_array(topics_kind::inner, topics_version, topic, topics_channel::multicast,
-                        byte_view{encode(control)});
-  };
-  raw_peer peer{test::hostile_key(test::hostile::liar), port, "127.0.0.74"};
-  bool is_asked = false;
-  peer.on_payload = [&](const shared_bytes& payload) {
-    if (const auto opened = open(payload))
-      for (const auto& m : opened->messages)
-        is_asked |= equal(m.body.view(), wrapped(multicast_join{join_history_max}));
-  };
-  const auto wire = encode(topic_event{
-      topic, {peer.key().identity(), 1}, 1, event_mode::causal, 0, {}, {{publisher, wire_number_max, {}}}, {}, {}});
-  const byte_view view{wire};
-  const auto id = event_id(wire);
-  key_event_signer signer{peer.key(), random_numbers()};
-  const auto event = wrapped(multicast_events{{seal_parcel(signer, {&view, 1}, {&id, 1}).wire}, {}});
-  for (time_ms again_ms = 0; peer.is_up(); peer.read(100)) {
-    if (std::exchange(is_asked, false)) {
-      tell_as_member(peer, protocol, wrapped(multicast_welcome{true, {{publisher, wire_number_max}}, {}}));
-      say("a newcomer has asked the liar");
-    }
-    if (raw_peer::now() < again_ms) continue;
-    again_ms = raw_peer::now() + 200;
-    tell_as_member(
-        peer, protocol,
-        encode_array(topics_kind::roster, topics_version, domain, raw_peer::now(), digest{}, 0u, std::vector{topic}));
-    tell_as_member(peer, protocol, event);
-  }
-}
-
 /// As a member, stores 100,000 new blocks of four bytes, then pauses.
 void store_tiny_blocks() {
   raw_peer peer{test::hostile_key(test::hostile::hoarder), port, "127.0.0.75"};
@@ -216,19 +170,17 @@ void store_tiny_blocks() {
 } // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 10) return 2;
+  if (argc != 7) return 2;
   port = static_cast<std::uint16_t>(std::atoi(argv[1]));
   engine = *identity::parse(argv[2]);
   other = *identity::parse(argv[3]);
   bystander = "tls://127.0.0.1:" + std::string{argv[4]};
   bystander_by_name = "tls://" + std::string{argv[5]} + ":" + argv[4];
   domain = *identity::parse(argv[6]);
-  topic = *identity::parse(argv[7]);
-  publisher = {*identity::parse(argv[8]), std::strtoull(argv[9], nullptr, 10)};
   ::setpriority(PRIO_PROCESS, 0,
                 10); // an attacker signs on its own machine, and takes no time from its victim for that
   for (auto* attack : {hold_connections, repeat_an_advert, make_up_engines, invent_causes, write_to_nobody,
-                       point_at_bystander, send_garbage, hide_behind_a_name, lie_in_topic, store_tiny_blocks})
+                       point_at_bystander, send_garbage, hide_behind_a_name, store_tiny_blocks})
     std::thread{attack}.detach();
   pause_ms(60'000);
   std::_Exit(0);

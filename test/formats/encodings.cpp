@@ -14,7 +14,6 @@
 #include "hanse/domains/values/internal/value_message.hpp"
 #include "hanse/protocols/blocklace/lace_sync.hpp"
 #include "hanse/protocols/signed/sealed_record.hpp"
-#include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
@@ -180,12 +179,6 @@ void add_topics(collection& out) {
   out.add("parcel/one", parcel.wire);
   out.add("parcel/two", seal_parcel(signer, both, ids).wire);
   const chain_key chain{id(1), 5};
-  out.add("multicast_control/digest", encode(multicast_control{multicast_digest{{{chain, 9}}}}));
-  out.add("multicast_control/want", encode(multicast_control{multicast_want{{{chain, 1, 9}}}}));
-  out.add("multicast_control/events", encode(multicast_control{multicast_events{{parcel.wire}, {{chain, 2, 9}}}}));
-  out.add("multicast_control/join", encode(multicast_control{multicast_join{7}}));
-  out.add("multicast_control/welcome", encode(multicast_control{multicast_welcome{true, {{chain, 9}}, {parcel.wire}}}));
-  out.add("multicast_control/fork", encode(multicast_control{multicast_fork_notice{to_bytes("proof")}}));
   auto other = sample_event();
   other.body = shared_bytes{to_bytes("another")};
   const auto twin = encode(other);
@@ -241,7 +234,7 @@ void add_topics(collection& out) {
     view.dissemination = spread;
     (void)machine.domain_changed(id(4), view, now_ms, effects);
     (void)machine.add_advert(sign(advert, key(3)).wire, now_ms, effects);
-    (void)machine.subscribe(id(3), 1, 10, now_ms, effects);
+    (void)machine.subscribe(id(3), 1, now_ms, effects);
     machine.tick(now_ms + 10, effects);
     out.add_messages(std::string{"topics/"} + spread[0], effects);
   }

@@ -14,8 +14,8 @@
 #include "hanse/domains/values/internal/value_message.hpp"
 #include "hanse/protocols/blocklace/block.hpp"
 #include "hanse/protocols/signed/sealed_record.hpp"
-#include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
+#include "hanse/protocols/topics/topic_event.hpp"
 #include "hanse/protocols/topics/topic_keeping.hpp"
 #include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
@@ -111,7 +111,6 @@ std::vector<target> decoders() {
       {"unicast_control", reads_canonical<decode_unicast_control>},
       {"session_chunk", reads_session_chunk},
       {"session_hello", reads_canonical<internal::decode_session_hello>},
-      {"multicast_control", reads_canonical<decode_multicast_control>},
       {"monitor", reads<decode_monitor_message>},
       {"event", reads_shared<decode_event>},
       {"parcel", reads_shared<read_parcel>},

@@ -83,18 +83,15 @@ struct trusting_verifier final : event_verifier {
   }
 };
 
-void multicast(byte_view in) {
-  seeded_random random{1};
+void live_parcels(byte_view in) {
   trusting_verifier verifier;
-  causal_multicast machine{id(3), id(4), verifier, random};
-  multicast_effects out;
-  machine.peers_changed({id(1), id(2)}, {id(1)}, begin_ms);
-  machine.start(10, begin_ms);
-  for_each_step(in, [&](unsigned what, byte_view message, time_ms now) {
-    if (what % 3 == 0) static_cast<void>(machine.receive(id(1), message, now, out));
-    if (what % 3 == 1) static_cast<void>(machine.offer(id(2), shared_bytes::copy_of(message), now, out));
-    if (what % 3 == 2) machine.tick(now, out);
-    out.clear();
+  live_events machine{id(3), verifier, [](const identity& publisher) { return publisher != id(2); }};
+  for_each_step(in, [&](unsigned what, byte_view message, time_ms) {
+    live_effects out;
+    machine.offer(id(2), shared_bytes::copy_of(message), out);
+    for (const auto& effect : out)
+      if (const auto* p = std::get_if<topic_parcel>(&effect); p && what % 2 == 0)
+        machine.note_logged({p->range.chain, p->range.last});
   });
 }
 
@@ -301,7 +298,7 @@ std::vector<target> machines() {
   return {
       {"unicast_machine", unicast, {"envelope", "unicast_control"}},
       {"session_machine", sessions, {"session_chunk"}},
-      {"multicast_machine", multicast, {"multicast_control", "parcel"}},
+      {"live_events_machine", live_parcels, {"parcel"}},
       {"topics_machine", all_topics, {"topics"}},
       {"plumtree_machine", spreads<'p'>, {"topics"}},
       {"full_mesh_machine", spreads<'f'>, {"topics"}},

@@ -1,10 +1,10 @@
 hanse_sources(sources ${CMAKE_CURRENT_SOURCE_DIR})
 hanse_add_suites(sources consensus search)
-set(multicast_sources ${sources})
-list(FILTER multicast_sources INCLUDE REGEX "multicast|overlay")
-list(REMOVE_ITEM sources ${multicast_sources})
+set(overlay_sources ${sources})
+list(FILTER overlay_sources INCLUDE REGEX "overlay")
+list(REMOVE_ITEM sources ${overlay_sources})
 hanse_test(sim_test LABEL sim USES hanse::sim hanse::domains SOURCES ${sources})
-hanse_test(multicast_sim_test LABEL sim OPTIMISED USES hanse::sim_core SOURCES ${multicast_sources})
+hanse_test(overlay_sim_test LABEL sim OPTIMISED USES hanse::sim_core SOURCES ${overlay_sources})
 hanse_vectors_test(linearizability_vectors sim_test "the checker agrees with the public verdicts*" sim)
 
 # All attacks at once. The counters show that they arrive: invented versions and nodes, silent connections, invented destinations and events.

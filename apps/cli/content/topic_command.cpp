@@ -5,6 +5,7 @@
 #include "hanse/control/requests/domains.hpp"
 #include "hanse/control/requests/topics.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
+#include "hanse/protocols/topics/topic_ruling.hpp"
 #include "hanse/text/json/units.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -107,6 +108,24 @@ void keep_topic(command_context& c, const topic_keep_options& o) {
     c.print(*answer, [&] { print_topic_done(c, *answer); });
 }
 
+struct topic_remove_options {
+  std::string topic, key, passphrase_file;
+  bool force = false;
+};
+
+void remove_topic(command_context& c, const topic_remove_options& o) {
+  topic_remove_request request{o.topic, o.force};
+  if (!o.key.empty()) {
+    const auto key = load_key(o.key, {o.passphrase_file});
+    if (!key) return c.fail("read the key", key.error());
+    const auto known = c.ask("find the topic", topic_show_request{o.topic});
+    if (!known) return;
+    const topic_ruling removal{key->identity(), wall_clock_ms(), known->domain, known->topic, topic_verdict::removed};
+    request.removal = sign(removal, *key).wire;
+  }
+  if (const auto answer = c.ask("remove the topic", request)) c.print(*answer, [&] { print_topic_done(c, *answer); });
+}
+
 } // namespace
 
 void add_topic_commands(CLI::App& program, command_context& context) {
@@ -133,14 +152,17 @@ void add_topic_commands(CLI::App& program, command_context& context) {
                   keep_topic, "Example:\n  hanse topic keep news --age 30d --bytes 10GiB");
   keep.add_option("TOPIC", kept.topic, topic_help)->required();
   auto* end = keep.add_flag("--end", kept.ends, "Stop being a log replica");
-  keep.add_flag("--force", kept.force, "End even the last log replica, which erases the log at all nodes")->needs(end);
+  keep.add_flag("--force", kept.force, "End even the last log replica, whose log then drops its old events")
+      ->needs(end);
   keep.add_option("--age", kept.age, "How long the log keeps an event, or unlimited; at first 400d")->excludes(end);
   keep.add_option("--bytes", kept.size, "How large the log may grow, or unlimited; at first 1GiB")->excludes(end);
-  auto [remove, removed] = add_question<topic_remove_request>(
-      t, context, "remove", "Remove a topic at all members; needs the permission expel", "hanse topic remove news",
-      "remove the topic", print_topic_done);
+  auto [remove, removed] =
+      add_command(t, context, "remove", "Remove a topic at all members; needs the permission expel", remove_topic,
+                  "Example:\n  hanse topic remove news");
   remove.add_option("TOPIC", removed.topic, topic_help)->required();
-  remove.add_flag("--force", removed.force, "Remove the topic even if it has a log, which erases its events");
+  remove.add_flag("--force", removed.force, "Remove the topic even if it has a log replica");
+  remove.add_option("--key", removed.key, "Also erase the events at all members: the owner's key file, or the topic's");
+  remove.add_option("--passphrase-file", removed.passphrase_file, passphrase_file_help);
   add_pub_command(program, context);
   add_sub_command(program, context);
 }

@@ -106,7 +106,7 @@ struct topic_entry {
     f("awaited", awaited,
       "the log replicas that [do not answer](topics.md#absent-replicas), and may have events that this node lacks");
     f("unconfirmed", unconfirmed,
-      "counts this node's events that are [not yet on the disk of any log replica](topics.md#kept-topics)");
+      "counts this node's events that are [not yet on the disk of any log replica](topics.md#logs)");
   }
 };
 
@@ -181,10 +181,12 @@ struct topic_remove_request {
       "Removes a topic at all members. The node needs the permission `expel` in the topic's domain."};
   std::string topic = {};
   bool force = false;
+  std::optional<bytes> removal = {};
 
   void fields(field_list& f) {
     f("topic", topic).required();
-    f("force", force, "needed if the topic has a log");
+    f("force", force, "needed if the topic has a log replica");
+    f("removal", removal, "signed by the domain's owner or the topic's key; all members then erase the events");
   }
 
   using reply = topic_done;
@@ -205,7 +207,7 @@ struct topic_keep_request {
     f("bytes", size_bytes,
       "how many bytes of events to store, or `\"unlimited\"`; if left out, the present limit stays")
         .range(1, topic_retention::unlimited);
-    f("force", force, "needed to end the last replica, because that [erases the events](topics.md#erasing)");
+    f("force", force, "needed to end the last replica, because that [drops the old events](topics.md#erasing)");
   }
 
   using reply = topic_done;
@@ -230,10 +232,9 @@ struct batch_progress {
 };
 
 struct topic_publish_request {
-  static constexpr request_info info{
-      "topic_publish", audience::scripts,
-      "Publishes `body`, `msgpack` or `batch`. If any node [stores the topic's events](topics.md#kept-topics), the "
-      "answer comes when they are on a disk. Otherwise, it comes when they are on their way."};
+  static constexpr request_info info{"topic_publish", audience::scripts,
+                                     "Publishes `body`, `msgpack` or `batch`. The answer comes when the events are [in "
+                                     "the node's log](topics.md#when-an-event-is-confirmed)."};
   std::string topic = {}, from = {};
   std::optional<nlohmann::json> body = {};
   std::optional<bytes> msgpack = {};

@@ -11,8 +11,7 @@
 namespace hanse::app {
 namespace {
 
-constexpr time_ms flush_every_ms = 20;        // longer: added and held frames go out later
-constexpr time_ms topic_sizes_every_ms = 500; // shorter: looking at all topics slows the node
+constexpr time_ms flush_every_ms = 20; // longer: added and held frames go out later
 
 /// This file has the time at which the schedule began, for later incarnations.
 std::filesystem::path beginning_file(const node_config& config) {
@@ -250,11 +249,8 @@ void lab_agent::performs(const domain_node&, const domain_effects& out) {
   for (const auto& effect : out) report_forks(effect);
 }
 
-void lab_agent::performs(const topics& machine, const topics_effects& out) {
+void lab_agent::performs(const topics&, const topics_effects& out) {
   for (const auto& effect : out) report_forks(effect);
-  if (!orders.has_domain || now_ms() < topics_checked_ms_ + topic_sizes_every_ms) return;
-  topics_checked_ms_ = now_ms();
-  check_sizes(machine);
 }
 
 } // namespace hanse::app

@@ -97,7 +97,6 @@ private:
   std::atomic<node*> node_ = nullptr;
   std::atomic<bool> has_healed_ = false;
   std::atomic<std::uint32_t> probed_ = sim::any_node; ///< the receiver of the last message
-  time_ms topics_checked_ms_ = 0;                     ///< only the actor of the topics uses it
 
   std::optional<time_ms> began_ms_;
   std::set<std::uint32_t> linked_;

@@ -6,7 +6,6 @@
 #include "hanse/lab/checks/event_invariants.hpp"
 #include "hanse/lab/checks/kept_history.hpp"
 #include "hanse/lab/faults/byzantine_faults.hpp"
-#include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/protocols/topics/topic_cursor.hpp"
 
@@ -105,7 +104,7 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
   std::lock_guard guard{p.mutex};
   renew(t, p, w.nodes.state_of(node).starts);
   if (p.subscription == 0) {
-    const topic_subscribe_request request{.topic = t.identity, .history = join_history_max};
+    const topic_subscribe_request request{.topic = t.identity, .history = topic_history_max};
     HANSE_TRY(const auto opened, w.nodes.ask(node, request, w.scope));
     p.subscription = opened.subscription;
     std::lock_guard judging{t.mutex};

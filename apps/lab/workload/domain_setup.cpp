@@ -10,7 +10,6 @@ namespace hanse::sim {
 namespace {
 
 constexpr std::uint64_t setup_stream = 4;
-constexpr time_ms held_events_grace_ms = 60'000; // longer than events wait if all nodes answer
 
 } // namespace
 
@@ -93,15 +92,10 @@ std::optional<broken> unsettled(const run_state& w) {
   if (const auto what = w.domain->members.apart(views); !what.empty()) return broken{invariant::members_agree, what};
   const auto reached = w.world.reached_limits();
   const bool have_overflowed = reached.contains("kept_events") || reached.contains("kept_event_bytes");
-  // Events may wait for longer than the run takes if a member never answers.
-  const bool must_end = w.now() < w.healed_ms + held_events_grace_ms || !has_silent_member(w, views);
   for (const auto i : w.domain->nodes) {
     if (!w.nodes[i]->honest() || w.domain->members.is_expelled(i)) continue;
     if (const auto what = w.domain->events.missing(i, have_overflowed); !what.empty())
       return broken{invariant::no_event_lost, what};
-    if (const auto held = w.nodes[i]->events_held(); held > 0 && must_end)
-      return broken{invariant::no_event_lost,
-                    node_name(w.what, i) + ": holds " + std::to_string(held) + " events back"};
   }
   return std::nullopt;
 }

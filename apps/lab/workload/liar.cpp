@@ -4,6 +4,7 @@
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/topics.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/domains/history/internal/log_message.hpp"
 #include "hanse/lab/world/internal/bodies.hpp"
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -243,8 +244,7 @@ void liar::starve(std::uint32_t victim) {
   for (std::uint32_t i = 0; i < silent_streams; ++i) connect_silently(victim);
 }
 
-/// Tells the nodes of each topic that all publishers are at the highest possible event, which only newcomers listen to.
-/// Also sends them an event that depends on such events, and on plausible ones that do not exist either.
+/// Tells the logs of each topic that this one has the highest possible event of all other publishers.
 void liar::mislead() {
   if (!has_domain() || elapsed_ms() < mislead_from_ms) return;
   for (auto& [info, watermarks] : own_topics()) {
@@ -252,20 +252,13 @@ void liar::mislead() {
     std::erase_if(watermarks, [this](const auto& m) { return m.chain.publisher == key_.identity(); });
     if (watermarks.empty()) continue;
     for (auto& m : watermarks) m.seq = wire_number_max;
-    // The event is always the same. Another one in its place would prove a fork.
-    if (invented_.empty())
-      for (const auto& m : std::span{watermarks}.first(std::min(watermarks.size(), event_deps_max)))
-        invented_.push_back({m.chain, invented_.size() % 2 == 0 ? m.seq : 1'000'000, {}});
-    const auto wire = encode(topic_event{topic, {key_.identity(), 1}, 1, event_mode::causal, 0, {}, invented_, {}, {}});
-    const byte_view view{wire};
-    const auto id = event_id(wire);
-    key_event_signer signer{key_, random_};
-    const auto parcel = seal_parcel(signer, {&view, 1}, {&id, 1});
+    topic_cursor claimed{topic};
+    for (const auto& m : watermarks) claimed.pass(m.chain, m.seq);
     for (const auto& lie :
-         {encode(multicast_welcome{true, watermarks, {}}), encode(multicast_events{{parcel.wire}, {}})})
+         {encode(hanse::internal::log_notice{watermarks.front()}), encode(hanse::internal::log_ask{{0, 1}, claimed})})
       for (const auto& to : info.nodes) {
         using namespace hanse::internal;
-        auto body = encode_array(topics_kind::inner, topics_version, topic, topics_channel::multicast, byte_view{lie});
+        auto body = encode_array(topics_kind::inner, topics_version, topic, topics_channel::log, byte_view{lie});
         auto p =
             note_to(key_.identity(), to, topic_node_protocols().front(), shared_bytes{std::move(body)}, topic_ttl_ms);
         p.message.routing.scope = scope_kind::domain;

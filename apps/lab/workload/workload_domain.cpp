@@ -215,14 +215,17 @@ void workload_node::performs(const topics& machine, const topics_effects& out) {
       run_.count("topic_joins");
       run_.record(trace_kind::joined, index_, 0, *topic, run_.what.topics[*topic].name);
       d.events.joined(index_, *topic);
-    } else if (const auto* gap = std::get_if<topic_gap>(&effect)) {
-      const auto from = run_.owner(gap->lost.chain.publisher);
-      const auto count = gap->lost.last - gap->lost.first + 1;
-      run_.count("gaps");
-      run_.record(trace_kind::gap, index_, count, from);
-      if (const auto topic = d.topic_of(gap->topic)) d.events.gap(index_, *topic, from, count);
     }
   }
+}
+
+void workload_node::tells_subscriber(const topic_gap& gap) {
+  if (!run_.domain) return;
+  const auto from = run_.owner(gap.lost.chain.publisher);
+  const auto count = gap.lost.last - gap.lost.first + 1;
+  run_.count("gaps");
+  run_.record(trace_kind::gap, index_, count, from);
+  if (const auto topic = run_.domain->topic_of(gap.topic)) run_.domain->events.gap(index_, *topic, from, count);
 }
 
 void workload_node::topics_follow(const identity& domain, bool is_member) {
@@ -273,14 +276,6 @@ domain_view_at workload_node::sight() const {
   for (std::uint64_t key = 0; key < registers_max; ++key)
     if (const auto number = write_shown(*domains_->membership(id), key)) out.put[key] = *number;
   return out;
-}
-
-std::size_t workload_node::events_held() const {
-  std::size_t held = 0;
-  if (!alive()) return held;
-  for (const auto& t : run_.domain->topics)
-    if (const auto info = topics_->info(t.value.topic)) held += info->multicast.pending;
-  return held;
 }
 
 } // namespace hanse::sim

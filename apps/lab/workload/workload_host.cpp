@@ -27,16 +27,6 @@ void workload_host::check_sizes(const router& machine) {
              limits.replay_ids.size() + replay_window_small * machine.replays().size());
 }
 
-void workload_host::check_sizes(const topics& machine) {
-  for (const auto& topic : machine.all_topics()) {
-    const auto is = machine.info(topic)->multicast;
-    const multicast_config at_most;
-    check_size("events held back", is.pending, at_most.pending_max);
-    check_size("events kept", is.stored, at_most.store_events_max);
-    check_size("chains of publishers", is.chains, at_most.chains_max);
-  }
-}
-
 void workload_host::report_forks(const domain_effects::value_type& effect) {
   if (const auto* event = std::get_if<domain_event>(&effect); event && event->name == "forked")
     testify({testimony::kind::accused, owner(event->node)});

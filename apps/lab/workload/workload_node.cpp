@@ -326,7 +326,6 @@ std::string workload_node::unsettled() const {
 void workload_node::check_bounds() {
   if (!alive()) return;
   check_sizes(*router_);
-  if (run_.domain) check_sizes(*topics_);
   if (run_.is_guest) return; // its configuration may allow more links
   static const auto pool_limits = default_node_limits();
   check_size("links", router_->connections().links(), pool_limits.links_max);

@@ -504,8 +504,8 @@ struct topic_waits {
   std::vector<identity> awaited, keepers;
 
   explicit topic_waits(const topic_report& r)
-      : name(shown_name_of(r)), events(r.info.multicast.pending + r.awaiting_content),
-        unconfirmed(r.unconfirmed_events), awaited(r.awaited_keepers) {
+      : name(shown_name_of(r)), events(r.info.multicast.pending), unconfirmed(r.unconfirmed_events),
+        awaited(r.awaited_keepers) {
     for (const auto& keeping : r.keepers) keepers.push_back(keeping.by);
   }
 

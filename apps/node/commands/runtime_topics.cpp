@@ -164,6 +164,12 @@ expected<topic_entry> topic_show(const node_parts& n, const topic_show_request& 
 expected<topic_done> topic_remove(const node_parts& n, const topic_remove_request& r) {
   HANSE_TRY(const auto topic, resolve_topic(n, r.topic));
   if (const auto known = n.topics->report(topic)) await_domain(n, known->info.advert.value.domain);
+  if (r.removal) {
+    HANSE_TRY(const auto removal, decode_topic_ruling(*r.removal));
+    if (removal.value.topic != topic) return error{errc::bad_value, "removal: it is that of another topic"};
+    HANSE_CHECK(n.topics->erase(removal));
+    return topic_done{topic, "remove"};
+  }
   HANSE_CHECK(n.topics->remove(topic, r.force));
   return topic_done{topic, "remove"};
 }

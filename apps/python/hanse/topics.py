@@ -51,7 +51,7 @@ class Gap:
     epoch: int
     first: int
     last: int
-    reason: str  # "lost", "expired", "not_kept", "refused", "too_slow", "forgotten" or "misdated"
+    reason: str  # "lost", "expired" or "refused"
 
 
 class Cursor:

@@ -1,28 +1,22 @@
-// A kept topic at one node. Start here. Sans-IO.
+// The events of a topic at one node. Start here. Sans-IO.
 //
 // Every node that takes part has a log (topic_log.hpp). A replica's log is whole. Any other one is a tail, which has
 // the latest events. Both also hold the events that they owe to other replicas (retention_guard.hpp). A log takes an
 // event only after all that it depends on, so a node that hands over its own events can also hand over their past.
 //
-// Events reach a log in three ways: its node publishes them (log_publishing.hpp), the multicast brings them, or the log
-// fetches them from another one (log_fetch.hpp). It asks each new neighbour, and then one of them now and then.
-// A replica also searches them for the events of its holes (log_repair.hpp). Subscribers only read logs
+// Events reach a log in three ways: its node publishes them (log_publishing.hpp), the dissemination brings them, or the
+// log fetches them from another one (log_fetch.hpp). It asks each new neighbour, and then one of them now and then. A
+// replica also searches them for the events of its holes (log_repair.hpp). Subscribers only read logs
 // (log_readers.hpp).
 #pragma once
 
+#include "hanse/domains/history/internal/cursor_folding.hpp"
 #include "hanse/domains/history/internal/log_publishing.hpp"
 #include "hanse/domains/history/internal/log_readers.hpp"
 #include "hanse/domains/history/internal/log_repair.hpp"
+#include "hanse/protocols/topics/live_events.hpp"
 
 namespace hanse::internal {
-
-inline constexpr time_ms tail_age_ms = 7ULL * 24 * 3'600'000; ///< then a tail drops what it does not owe
-
-/// Where the multicast has an event from.
-enum class live_origin : std::uint8_t {
-  logged,  ///< its publisher has a log, from which its past can be fetched
-  earlier, ///< from before this node knew that the topic is kept
-};
 
 /// How far the import of an archive of an earlier release is.
 enum class import_stage : std::uint8_t {
@@ -42,20 +36,18 @@ public:
   void set_peers(log_peers peers, time_ms now);
   void erase_until(time_ms date_ms) { log_->erase_until(date_ms); } ///< as log_peers says, before it is known
 
-  /// Takes an entry that the multicast has delivered.
-  void offer(entry_ptr entry, live_origin origin, time_ms now);
+  /// Sets how large a tail may be. See log_budget.
+  void set_tail_bytes(std::uint64_t size_bytes);
 
-  /// Asks another log soon, because this one may lack something.
-  void look(time_ms now);
+  /// Takes the events that the dissemination has brought.
+  void offer(const topic_parcel& live, time_ms now);
+  std::size_t early_events() const; ///< that wait for events on which they depend
 
   void set_import_stage(import_stage stage) noexcept { import_ = stage; }
   void import(const entry_ptr& entry, time_ms now);
 
-  /// Whether the log has got all that the multicast and the reachable logs can give it.
+  /// Whether the log has got all that the reachable logs can give it.
   bool has_caught_up(time_ms now) const;
-
-  /// Takes a gap, unless this node still appends to its chain.
-  void append_gap(const entry_ptr& gap, time_ms now);
 
   /// Offers the whole log to the replicas, because they may lack what earlier replicas or disks have confirmed.
   void offer_to_replicas(time_ms now);
@@ -63,13 +55,11 @@ public:
 
   /// See topic_log::set_reader_positions.
   void set_reader_positions(std::vector<topic_cursor> positions) {
-    log_->set_reader_positions(std::move(positions), context_.host.limits.kept_event_bytes.size());
+    log_->set_reader_positions(std::move(positions), context_.tail_bytes);
   }
 
   /// Errors: those of log_publishing::add, and of the disk.
   expected<unit> publish(const std::shared_ptr<event_signer>& signer, log_publication& p);
-
-  void note_clock_step(time_ms step_ms) { publishing_.note_clock_step(step_ms, *log_); } ///< see log_publishing
 
   /// Handles a body from a member's log. Errors: those of decode_log_message.
   expected<unit> receive(const identity& from, byte_view body, time_ms now);
@@ -98,14 +88,16 @@ public:
   void unsubscribe(std::uint64_t token) { readers_.close(token); }
   std::vector<std::uint64_t> subscribers() const { return readers_.tokens(); }
   log_batch read(std::uint64_t token, std::size_t bytes_max, time_ms now);
-  void ask_arrivals(std::uint64_t token, time_ms since_ms) { readers_.ask_arrivals(token, since_ms); }
+  topic_cursor folded(const topic_cursor& cursor) const { return internal::folded(cursor, *log_, context_.host); }
 
   void committed(time_ms now);
   log_effects take_effects(time_ms now);
   time_ms next_timer() const;
 
-  /// For a node that stops: asks a replica how far it is. Returns whether one that is near lacks events of this node.
+  /// For a node that stops: asks a replica how far it is, or any neighbour in a topic without one. Returns whether it
+  /// should wait for that node.
   bool hand_over(time_ms now);
+  std::uint64_t events_only_in_memory() const; ///< that were published here, and that a stop would lose
 
   /// Whether nothing waits for the disk or for a confirmation.
   bool is_idle() const;
@@ -121,7 +113,7 @@ public:
 private:
   struct early_entry {
     entry_ptr entry;
-    live_origin origin = live_origin::logged;
+    identity from;
     time_ms came_ms = 0;
   };
   /// A time in which this node was off or asleep, and may have missed a new replica or a longer retention.
@@ -139,6 +131,9 @@ private:
   bool is_paused() const noexcept { return import_ == import_stage::local; }
   bool is_full() const;
   bool has_capacity() const;
+  bool append(const entry_ptr& entry, time_ms now);
+  void append_gap(const entry_ptr& gap, time_ms now);
+  time_ms patience_for(const early_entry& e) const;
   bool place(const early_entry& e, time_ms now);
   void place_early(time_ms now);
   void follow_role();
@@ -150,7 +145,10 @@ private:
 
   // log_exchange.cpp
   void poll_soon(time_ms delay_ms, time_ms now);
+  void look(time_ms now);
   time_ms busy_pause_ms() const;
+  void poll(time_ms now);
+  void announce_heads();
   void reconcile(time_ms now);
   std::optional<topic_retention> longest_retention_of(const identity& node) const;
   void offer_unconfirmed();
@@ -163,7 +161,7 @@ private:
   void take(const identity& from, log_answer answer, time_ms now);
   void take(const identity& from, log_ask ask, time_ms now);
   void take(const identity& from, const log_start_ask& ask, time_ms now);
-  void take(const identity& from, log_start_answer answer, time_ms) { readers_.take(from, std::move(answer)); }
+  void take(const identity& from, log_start_answer answer, time_ms now) { readers_.take(from, std::move(answer), now); }
   void take(const identity& from, const log_notice& notice, time_ms now);
   void answer(const identity& to, const log_ask& ask, time_ms now);
   served* allowance_of(const identity& node, time_ms now);
@@ -185,12 +183,12 @@ private:
   std::size_t early_bytes_ = 0;
   time_ms early_ms_ = UINT64_MAX; ///< when they are tried again
 
-  time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0, warning_ms_ = 0;
+  time_ms poll_ms_ = 0, poll_pause_ms_ = 0, changed_ms_ = 0, receipt_ms_ = 0, warning_ms_ = 0;
   bool may_skip_ = true;
   std::uint64_t offer_ticket_ = 0;                    ///< the last one before `offer_to_replicas`
   std::map<chain_key, std::uint64_t> offered_;        ///< the offered tops that it still owes
   std::map<identity, std::vector<chain_mark>> ahead_; ///< what other logs have said that they have
-  time_ms ahead_ms_ = UINT64_MAX;                     ///< when they are asked, unless the multicast has brought it
+  time_ms ahead_ms_ = UINT64_MAX;                     ///< when they are asked, unless the dissemination has brought it
   std::optional<std::pair<identity, chain_mark>> last_fetched_; ///< the last event that was fetched, and from whom
   time_ms notice_ms_ = 0;
   std::map<identity, log_ask> deferred_; ///< are answered after the next commit

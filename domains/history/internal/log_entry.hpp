@@ -41,12 +41,6 @@ expected<entry_ptr> open_entry(const identity& topic, const chain_range& range,
                                std::shared_ptr<const event_parcel> parcel, large_body large);
 expected<entry_ptr> open_entry(const identity& topic, packed_entry packed);
 
-/// Whether the event says that its publisher's clock was behind. Its date is then the true one of the event before it.
-/// It is a join without a past, which has no other use.
-inline bool corrects_dates(const topic_event& e) {
-  return e.mode == event_mode::join && e.deps.empty() && e.seen.empty();
-}
-
 entry_ptr gap_entry(const chain_range& range, gap_reason reason, time_ms at_ms);
 
 /// Errors: those of verify_parcel. The archives of Hanse 0.1 have batches with its signature, which counts here.

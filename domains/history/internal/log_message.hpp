@@ -42,8 +42,8 @@ struct log_answer {
   std::vector<chain_mark> receipts = {};
 };
 
-/// As the `history` of a log_start_ask, this asks a replica which events had arrived by `began_ms`. The answer's cursor
-/// names all chains, and its date says for which time that holds.
+/// As the `history` of a log_start_ask, release 0.10 asks with this which events had arrived by `began_ms`. The date of
+/// the answer's cursor repeats that time.
 inline constexpr std::uint64_t log_arrivals_wanted = UINT32_MAX;
 
 /// Asks where a subscription begins. Two measures of its age cover both a slow network and a clock that is ahead.
@@ -59,7 +59,7 @@ struct log_start_answer {
   topic_cursor start = {};
 };
 
-/// Says that the sender has got this event from another log, so the dissemination has not brought it.
+/// Says that the sender has this event, which the dissemination may not have brought.
 struct log_notice {
   chain_mark watermark;
 };

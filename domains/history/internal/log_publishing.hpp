@@ -1,4 +1,4 @@
-// Publishes in a kept topic. An event goes into the node's log first, and leaves the node only when it is durable
+// Publishes in a topic. An event goes into the node's log first, and leaves the node only when it is durable
 // there. So a durable engine that repeats an event after a crash never doubles it.
 #pragma once
 
@@ -9,7 +9,7 @@
 
 namespace hanse::internal {
 
-/// A tail holds so many times its usual size while no replica takes its events.
+/// While no replica takes its events, a log holds so many times capacity::kept_event_bytes beyond its share.
 inline constexpr std::size_t unkept_factor = 8;
 inline constexpr time_ms log_receipt_ms = 10'000; ///< how long a node without a disk waits for one that has a disk
 
@@ -35,11 +35,10 @@ public:
   /// Signs the queued events in as few parcels as possible, and appends them.
   void seal(topic_log& log, time_ms now);
 
-  /// The machine's clock was set ahead. Queues an event that `corrects_dates` in each chain that no replica has
-  /// confirmed.
-  void note_clock_step(time_ms step_ms, const topic_log& log);
+  /// Another log has got this far in a chain. If that is further than this node has published, the chain ends.
+  void note_claim(const chain_mark& top);
 
-  /// Another node has these events on its disk.
+  /// Another node has these events on its disk, or in its memory if the topic has no replica.
   void note_receipt(const chain_range& range);
 
   /// Reports the events that are on a disk now.
@@ -49,8 +48,9 @@ public:
 
   /// Whether this node still appends to the chain. Nobody else can know more of it.
   bool is_open(const chain_key& chain) const;
-  std::vector<chain_key> open_chains() const;
+  std::vector<chain_key> open_chains() const; ///< those that lack a receipt
 
+  std::uint64_t unreceived_events() const;
   bool awaits_receipts(const topic_log& log) const;
   bool is_idle() const noexcept { return queued_bytes_ == 0 && awaited_.empty(); }
   time_ms next_timer() const { return awaited_.empty() ? UINT64_MAX : awaited_.front().deadline_ms; }
@@ -59,14 +59,12 @@ private:
   struct queued {
     log_publication p;
     bool is_repeated = false;
-    bool is_correction = false;
   };
   struct own_chain {
     std::shared_ptr<event_signer> signer;
     chain_mark top = {};
     std::optional<digest> tip = {};
-    time_ms published_ms = 0;   ///< of the last event, by the present clock
-    std::uint64_t received = 0; ///< by a node with a disk
+    std::uint64_t received = 0; ///< see `note_receipt`
     bool is_shadowed = false;   ///< another log claims more of it than there is
     std::deque<queued> queue = {};
   };
@@ -77,7 +75,7 @@ private:
   };
 
   void seal_parcel_of(own_chain& c, std::vector<chain_mark>& heads, topic_log& log, time_ms now);
-  bool is_own_log_enough(const topic_log& log) const;
+  bool is_own_log_enough() const;
 
   log_context& context_;
   std::map<identity, own_chain> publishers_;

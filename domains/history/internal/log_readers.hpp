@@ -1,4 +1,4 @@
-// The subscribers of a kept topic at one node. Each reads at its own pace, from the node's log as far as that reaches,
+// The subscribers of a topic at one node. Each reads at its own pace, from the node's log as far as that reaches,
 // and otherwise from other logs. So old and new events come by the same way.
 #pragma once
 
@@ -9,10 +9,8 @@
 namespace hanse::internal {
 
 struct log_batch {
-  std::optional<topic_cursor> start = {}; ///< where a new subscription begins
+  std::optional<topic_cursor> start = {}; ///< the position before the entries, unless the subscriber has named it
   std::vector<entry_ptr> entries = {};    ///< may begin with events that the reader has had
-  /// Answers `ask_arrivals`. Its date is 0 if no replica can tell.
-  std::optional<topic_cursor> arrivals = {};
 };
 
 /// Not thread-safe. Errors are those of the disk.
@@ -23,7 +21,7 @@ public:
   /// Sets the log to read. It must outlive its use.
   void use(topic_log& log) noexcept { log_ = &log; }
 
-  /// The log has caught up with those that can be reached, so it knows where a subscription begins.
+  /// The log has asked those that can be reached.
   void set_current();
   bool is_current() const noexcept { return is_current_; }
 
@@ -34,27 +32,22 @@ public:
   void close(std::uint64_t token);
   std::vector<std::uint64_t> tokens() const;
 
-  /// Returns at least one entry if there is one, and more up to `bytes_max`. Otherwise, `wakes` follows. If
-  /// `bytes_max` is 0, the batch has only the answers that have come.
+  /// Whether a subscriber has a position, and so needs the events after it.
+  bool has_positions() const;
+
+  /// Returns at least one entry if there is one, and more up to `bytes_max`. Otherwise, `wakes` follows.
   expected<log_batch> read(std::uint64_t token, std::size_t bytes_max, time_ms now);
 
   /// Returns where a subscription begins, if this log can tell.
-  expected<std::optional<topic_cursor>> start_of(std::uint64_t history, time_ms at_ms, time_ms now) const;
-
-  /// Asks the replicas which events they had before `since_ms`, unless that is under way. A later batch has the answer.
-  void ask_arrivals(std::uint64_t token, time_ms since_ms);
-
-  /// Returns which events this replica had before `since_ms`, which is `at_ms` on this node's clock. If the log can
-  /// tell that only for a later time, the cursor's date is that much later. Returns nothing if it cannot tell yet.
-  expected<std::optional<topic_cursor>> arrivals_before(time_ms since_ms, time_ms at_ms) const;
+  expected<std::optional<topic_cursor>> start_of(std::uint64_t history, time_ms at_ms) const;
 
   /// The log has become a replica's, so it is about to copy old events.
-  void begin_copying() noexcept;
-  void note_caught_up(time_ms now) noexcept { caught_up_ms_ = std::min(caught_up_ms_, now); }
+  void begin_copying() noexcept { caught_up_ms_ = UINT64_MAX; }
+  void note_caught_up(time_ms now);
 
   void stored(const std::vector<topic_log::appended>& entries);
   void take(const identity& from, log_answer answer, time_ms now);
-  void take(const identity& from, log_start_answer answer);
+  void take(const identity& from, log_start_answer answer, time_ms now);
 
   /// Lets the readers that wait for others look again, and ask these nodes, which have become reachable.
   void wake(const std::vector<identity>& nodes, time_ms now);
@@ -67,22 +60,17 @@ public:
   void add_silent_replicas(std::set<identity>& replicas) const;
 
 private:
-  /// A subscription whose beginning is not known yet.
+  /// A subscription whose start is not known yet.
   struct search {
+    log_request_tag ticket;
     std::uint32_t history = 0;
     time_ms began_ms = 0;
-    time_ms round_ms = 0, pause_ms = 0;       ///< when other nodes are asked again
-    std::optional<topic_cursor> offered = {}; ///< by one of them
-  };
-
-  /// A request to all replicas, because any one of them may have got old events late.
-  struct inquiry {
-    log_request_tag ticket;
-    time_ms since_ms = 0;
-    time_ms round_ms = 0, pause_ms = 0; ///< when the silent replicas are asked again
-    time_ms end_ms = UINT64_MAX;        ///< when it stops waiting for them
-    std::set<identity> answered = {};   ///< this node is the empty identity
-    topic_cursor arrivals = {};
+    std::optional<topic_cursor> start = {}; ///< by the answers so far
+    std::set<identity> answered = {};
+    bool has_replica_answered = false;
+    time_ms progress_ms = 0;            ///< when it has begun, or has last got an answer
+    time_ms round_ms = 0, pause_ms = 0; ///< when the silent nodes are asked again
+    time_ms due_ms = 0;
   };
 
   struct reader {
@@ -90,7 +78,6 @@ private:
     topic_cursor at = {}; ///< after `ready`
     std::optional<search> searches = {};
     std::optional<topic_cursor> untold_start = {};
-    std::optional<topic_cursor> untold_arrivals = {};
     std::deque<entry_ptr> ready = {};
     std::optional<std::uint64_t> recent = {}; ///< it has all entries before this one of `recent_`
     bool has_changed = false;
@@ -99,10 +86,9 @@ private:
 
   void begin(std::uint64_t token, reader& r, topic_cursor start);
   expected<unit> search_start(std::uint64_t token, reader& r, time_ms now);
-  bool was_copying(time_ms at_ms) const noexcept { return at_ms <= caught_up_ms_; }
-  expected<topic_cursor> settle_start(const search& s, time_ms now) const;
-  expected<unit> inquire(time_ms now);
-  void take_arrivals(inquiry& q, const identity& from, const topic_cursor& arrivals) const;
+  bool has_asked_enough(search& s, time_ms now);
+  bool unfold(reader& r);
+  void replace_date(reader& r) const;
   bool add(reader& r, const entry_ptr& entry);
   bool fill_from_memory(reader& r, std::size_t bytes_max);
   expected<unit> fill(std::uint64_t token, reader& r, std::size_t bytes_max, time_ms now);
@@ -111,10 +97,8 @@ private:
   log_context& context_;
   topic_log* log_ = nullptr;
   bool is_current_ = false;
-  bool is_new_replica_ = false;       ///< the log was a tail earlier in this run
   time_ms caught_up_ms_ = UINT64_MAX; ///< when it has first had all that it could get, in this run and role
   std::map<std::uint64_t, reader> readers_;
-  std::map<std::uint64_t, inquiry> inquiries_; ///< by reader
   std::set<std::uint64_t> asking_;
   std::set<identity> leaders_;
   std::deque<entry_ptr> recent_; ///< the latest entries, so that readers at the end need no disk

@@ -14,10 +14,7 @@ namespace hanse::internal {
 inline constexpr std::string_view topic_log_table = "topic-log";
 inline constexpr std::size_t log_chains_max = 2 * cursor_chains_max; ///< if no publisher has chains to forget
 
-/// An automatic log drops a handled event only after this time, and keeps the latest ones, for subscribers that lag or
-/// ask for a history. Both hold only while the log is smaller than a tail may be.
-inline constexpr time_ms handled_event_age_ms = 600'000;
-inline constexpr std::uint64_t handled_events_kept = 1024;
+inline constexpr time_ms tail_age_ms = 7ULL * 24 * 3'600'000; ///< then a tail drops what it does not owe
 
 using log_writes = std::vector<key_value_write>;
 
@@ -89,8 +86,14 @@ public:
   /// the entry become a hole, and so does an entry that was erased. Error: `table_full`.
   expected<unit> append(const entry_ptr& offered, time_ms now, bool is_own = false);
 
+  /// Returns the proof if the entry contradicts an event of this log.
+  expected<std::optional<fork_proof>> fork_with(const log_entry& entry) const;
+
   /// Makes the entry a head, although the log has skipped it.
   void note_seen(const log_entry& entry);
+
+  /// Returns the last event of each chain, in the order in which the log has got them.
+  std::vector<chain_mark> tops_by_arrival() const;
 
   /// The events on which no other one depends.
   std::vector<chain_mark> heads() const;
@@ -123,15 +126,12 @@ public:
   void note_safe(const chain_range& range);
   std::uint64_t safe_top(const chain_key& chain) const;
 
-  /// Whether a chain has events that no other replica is known to have.
-  bool is_unsafe(const chain_key& chain) const { return unsafe_.contains(chain); }
-
-  /// Returns such chains, those of this node first. A replica's log returns only the chains that wait for a receipt
-  /// before they expire.
+  /// Returns the chains with events that no other replica is known to have, those of this node first. A replica's log
+  /// returns only the chains that wait for a receipt before they expire. A topic without a replica has none.
   std::vector<chain_key> unsafe_chains(std::size_t count_max) const;
   std::uint64_t unsafe_own_events() const;
 
-  /// Returns the ranges beyond `from` that replicas have, if they hold more than `events_min` events.
+  /// Returns the ranges beyond `from` that are safe elsewhere, if they hold more than `events_min` events.
   std::vector<log_obstacle> skippable(const topic_cursor& from, std::uint64_t events_min) const;
 
   // --- retention ---
@@ -143,7 +143,7 @@ public:
   /// Whether this node keeps the topic only for its durable subscribers. See automatic_retention.
   bool is_automatic() const noexcept;
 
-  /// Lets an automatic log drop the events that all of these readers have passed. See handled_event_age_ms.
+  /// Lets an automatic log hold the events that all of these readers have passed only as a tail would.
   void set_reader_positions(std::vector<topic_cursor> positions, std::uint64_t tail_bytes);
 
   /// While expiry is suspended, only the size of the retention drops events.
@@ -184,18 +184,7 @@ public:
 
   /// Returns the cursor before the last `history` events that were stored before `at_ms`, or none if there are fewer.
   /// A tail also returns none if it lacks one of those events, or a later one.
-  expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now,
-                                                      bool was_copying) const;
-
-  /// Returns how far the chains that have grown since `since_ms` were stored before `at_ms`, where the log still knows.
-  /// If it `was_copying` other logs at `at_ms`, chains that have only grown by events of earlier dates do not count.
-  expected<topic_cursor> stored_between(time_ms since_ms, time_ms at_ms, bool was_copying = false) const;
-
-  /// Returns whether a reader at `cursor` has passed an event that this log has got later than `event`.
-  expected<bool> is_overtaken(const chain_mark& event, const topic_cursor& cursor) const;
-
-  /// Returns the date of the latest event that the log has or has had, or 0.
-  expected<time_ms> latest_date() const;
+  expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms) const;
 
   bool has_gaps() const;
   const log_totals& totals() const noexcept { return totals_; }
@@ -249,6 +238,7 @@ private:
     std::uint64_t stored_floor = 0;              ///< above `floor` until the entries between them are committed
     std::map<std::uint64_t, hole> holes = {};    ///< above the floor, by their last events
     bool is_crowded_out = false;                 ///< the size of the retention has raised the floor
+    std::optional<digest> tip = {};              ///< the id of the last event, if it has come in this run
     mutable std::optional<entry_key> first = {}; ///< of its first entry, once that was read
   };
 
@@ -274,6 +264,7 @@ private:
   expected<std::vector<entry_key>> keys_from(const chain_key& key, std::uint64_t seq, std::size_t limit) const;
   expected<entry_key> first_of(const chain_key& key, const chain& c) const;
   expected<stored_entry> read_entry(const chain_key& key, const entry_key& entry) const;
+  expected<entry_ptr> entry_with(const chain_mark& event) const;
   using key_test = std::function<bool(const entry_key&)>;
   expected<std::pair<std::uint64_t, entry_key>> find_first(const chain_key& key, const chain& c,
                                                            const key_test& test) const;
@@ -304,7 +295,7 @@ private:
   retention_guard drop_guard_;
   std::vector<topic_cursor> reader_positions_; ///< empty: they are not known yet
   std::uint64_t reserve_bytes_ = 0, tail_bytes_ = 0, forced_drops_ = 0;
-  bool are_others_automatic_ = false;
+  bool has_other_replicas_ = true, are_others_automatic_ = false; ///< the latter also holds if there are none
   time_ms trim_ms_ = 0, erased_ms_ = 0;
   time_ms clock_lead_ms_ = 0;
   bool have_holes_changed_ = true, is_overdue_ = false, is_expiry_suspended_ = false;

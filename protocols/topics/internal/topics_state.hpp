@@ -20,7 +20,7 @@ enum class topics_kind : std::uint8_t {
   keepings = 7,
   replicas = 8
 };
-enum class topics_channel : std::uint8_t { dissemination = 0, multicast = 1, retired = 2, log = 3 };
+enum class topics_channel : std::uint8_t { dissemination = 0, forks = 1, retired = 2, log = 3 };
 inline constexpr std::uint8_t topics_version = 1;
 
 /// The kinds of signed statements about topics. A node asks for them in this order, so that it hears of an erasure
@@ -58,46 +58,41 @@ struct member_statements {
   time_ms answer_at = 0; ///< the earliest time at which it gets ours again
 };
 
-/// Which events a new subscriber gets of those that were published before its node has joined.
-struct subscriber_wish {
-  std::uint32_t history = 0;     ///< so many of the latest ones
-  time_ms since_ms = UINT64_MAX; ///< and all that were published after it has subscribed
-  /// Set if its node had joined before, and then left the domain. It gets the events after these, by their chains.
-  std::optional<std::map<chain_key, std::uint64_t>> had = {};
+/// The entry of a roster whose sender has a log of each kept topic in which it takes part.
+const identity& log_mark();
 
-  bool wants(const multicast_deliver& d) const {
-    if (!had) return history >= d.age;
-    const auto last = had->find(d.event.chain);
-    return last == had->end() || last->second < d.event.seq;
-  }
-};
+/// The entry of a roster whose sender also has logs of topics without a replica, which release 0.10 has not.
+const identity& every_log_mark();
+
+/// The entry of a roster whose sender has a log of this topic, but takes no part in it.
+identity holder_mark(const identity& topic);
 
 /// A topic that this node takes part in.
 struct topic_instance final : payload_sink {
-  topic_instance(const identity& topic, const identity& domain, causal_multicast multicast)
-      : topic(topic), domain(domain), multicast(std::move(multicast)) {}
+  topic_instance(const identity& topic, const identity& domain, live_events live)
+      : topic(topic), domain(domain), live(std::move(live)) {}
 
-  payload_verdict offer(const identity& from, const shared_bytes& payload, time_ms now) override {
-    return multicast.offer(from, payload, now, effects);
+  payload_verdict offer(const identity& from, const shared_bytes& payload, time_ms) override {
+    return live.offer(from, payload, effects);
   }
 
   identity topic, domain;
-  causal_multicast multicast;
+  identity holder_mark = internal::holder_mark(topic);
+  live_events live;
   std::unique_ptr<dissemination> spread;
   std::shared_ptr<const std::vector<subscriber_token>> subscribers =
       std::make_shared<const std::vector<subscriber_token>>(); ///< ascending
   std::set<identity> publishers;
-  bool started = false;
-  bool is_on_rings = false;                           ///< all its nodes follow the domain's overlay
-  std::vector<identity> near;                         ///< the neighbours that `multicast` knows of
-  std::map<subscriber_token, subscriber_wish> wishes; ///< empty after the join
-  std::set<subscriber_token> led_by_name;             ///< subscribers that came while a name or a tag led to the topic
-  time_ms published_ms = 0;                           ///< of the last event from here
-  time_ms start_by = 0;
+  bool is_joined = false;                 ///< see topic_joined
+  bool knows_members = false;             ///< see topic_company::has_joined
+  std::vector<identity> near;             ///< the neighbours of `spread`, as of the last review
+  std::set<subscriber_token> led_by_name; ///< subscribers that came while a name or a tag led to the topic
+  time_ms opened_ms = 0;
+  time_ms join_ms = 0;          ///< when it stops waiting for the next of the silent members
   std::uint64_t listed_in = 0;  ///< the first version of our roster that lists the topic
   time_ms due = 0;              ///< its place in `timers_`
-  std::size_t stored_bytes = 0; ///< its part of `stored_bytes_`
-  multicast_effects effects;    ///< collected during a call
+  std::size_t cached_bytes = 0; ///< its part of `cached_bytes_`
+  live_effects effects;         ///< collected during a call
   dissemination_effects spread_effects;
 };
 
@@ -153,14 +148,10 @@ inline bool is_ended_automatic(const topic_keeping& k) {
   return !k.keeps && is_automatic(k.retention);
 }
 
-/// The entry of a roster whose sender has a log of each kept topic in which it takes part.
-const identity& log_mark();
-
 struct tag_subscription {
   identity domain;
   std::string tag;
   subscriber_token token = 0;
-  subscriber_wish wish = {};
 };
 
 } // namespace hanse::internal
@@ -180,19 +171,20 @@ public:
   // topics.cpp
   expected<instance*> open(const identity& topic, time_ms now, topics_effects& out);
   void close_if_unused(const identity& topic, time_ms now, topics_effects& out);
-  expected<unit> subscribe(const identity& topic, subscriber_token token, internal::subscriber_wish wish, time_ms now,
-                           topics_effects& out);
+  expected<unit> subscribe(const identity& topic, subscriber_token token, time_ms now, topics_effects& out);
+  void subscribe_waiting(const identity& topic, time_ms now, topics_effects& out);
   void unsubscribe(const identity& topic, subscriber_token token, time_ms now, topics_effects& out);
   bool is_uninvited(const instance& i, const identity& publisher) const;
-  void deliver(instance& i, multicast_deliver delivery, time_ms now, topics_effects& out);
+  void deliver(const instance& i, topic_event event, topics_effects& out) const;
+  void count_cache(instance& i);
   expected<identity> add_advert(byte_view wire, time_ms now, topics_effects& out);
   void perform(instance& i, time_ms now, topics_effects& out);
   static void wrap(const identity& to, const identity& topic, internal::topics_channel channel, byte_view body,
                    topics_effects& out);
   bool may_publish(const identity& topic, const identity& publisher) const;
   void refresh_members(instance& i, time_ms now, topics_effects& out);
-  bool is_alone(const instance& i) const; ///< no other node may still take part
-  void start_if_ready(instance& i, time_ms now);
+  static void follow_neighbours(instance& i, topics_effects& out);
+  void join_if_ready(instance& i, time_ms now, topics_effects& out);
   static std::optional<time_ms> next_timer(const instance& i);
   void remove(const identity& topic);
   expected<unit> receive_inner(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
@@ -202,7 +194,7 @@ public:
   expected<unit> receive_ack(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
   expected<unit> receive_adverts(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
   expected<unit> receive_catalogue_want(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
-  void roster_changed(const identity& domain, time_ms now, topics_effects& out);
+  void roster_changed(const identity& domain, time_ms now);
   void tell_roster(domain_state& d, internal::roster_entry& m, time_ms when);
   void send_rosters(time_ms now, topics_effects& out);
   void send_roster(const identity& domain, domain_state& d, const identity& to, time_ms now, topics_effects& out);
@@ -216,7 +208,6 @@ public:
   void want_catalogue(const identity& domain, domain_state& d, time_ms now, topics_effects& out);
   const digest& catalogue_of(const identity& domain);
   std::vector<identity> nodes_of(const identity& domain, const identity& topic) const;
-  bool heard_all(const domain_state& d) const;
   domain_state* domain_with(const identity& domain, const identity& member);
 
   // topics_eviction.cpp
@@ -225,13 +216,21 @@ public:
   bool may_forget(const topic_advert& advert) const;
   bool forget_idlest(const std::optional<identity>& teller, time_ms now);
 
-  // topics_stores.cpp
-  void count_store(instance& i);
-  void shorten_stores();
-  bool are_stores_full() const { return stored_bytes_ > 2 * config_.all_stores_bytes_max; }
+  // topics_forks.cpp
+  void take_fork(instance& i, const fork_proof& proof, topics_effects& out);
+  static void send_forks(const instance& i, const identity& to, topics_effects& out);
+  expected<unit> receive_fork(instance& i, const identity& from, byte_view body, topics_effects& out);
+
+  // topics_logs.cpp
+  void review_logs(const std::set<identity>& listed, topics_effects& out) const;
 
   // topics_ownership.cpp
   const internal::kept_ruling* ruling_of(const topic_advert& advert) const; ///< null unless it is valid
+  bool is_signed_by_topic(const topic_ruling& ruling) const;
+  bool is_final(const topic_domain& view, const topic_ruling& ruling) const;
+  bool is_valid_in(const topic_domain& view, const topic_ruling& ruling) const;
+  bool prevails_in(const topic_domain& view, const topic_ruling& a, const topic_ruling& b) const;
+  bool erases(const topic_ruling& ruling) const;
   bool is_in_force(const topic_domain& view, const topic_ruling& ruling) const;
   bool is_removed(const topic_advert& advert) const;
   expected<unit> check_renaming(byte_view wire) const;
@@ -247,7 +246,6 @@ public:
   // topics_replica_set.cpp
   bool is_valid(const topic_keeping& keeping) const;
   bool knows_keepers(const domain_state& d, time_ms now) const;
-  void review(const instance& i, topics_effects& out) const;
   bool store_keeping(signed_topic_keeping keeping);
   std::vector<byte_view> valid_keepings(const identity& domain) const;
   expected<internal::statement_fate> take_keeping(const identity& domain, byte_view wire, time_ms now,
@@ -255,7 +253,6 @@ public:
 
   // topics_replicas.cpp
   bool is_valid(const replica_record& record) const;
-  time_ms latest_in_records(const identity& topic, time_ms replica_record::*date) const;
   time_ms ended_removal_ms(const identity& topic) const;
   time_ms erased_by_removal(const identity& topic, const std::vector<topic_keeping>& keepings) const;
   bool store_replica_record(signed_replica_record record);
@@ -296,11 +293,11 @@ public:
   std::map<std::pair<identity, identity>, std::map<identity, signed_replica_record>> replicas_; ///< likewise
   quota<> keeping_shares_, replica_shares_;
   std::map<identity, std::unique_ptr<instance>> instances_;
-  std::size_t stored_bytes_ = 0;                  ///< of the instances, as of the last flush
-  std::size_t shortened_bytes_ = 0;               ///< what `shorten_stores` has left
+  std::map<identity, identity> logged_; ///< the topics of which this node has a log, with their holder marks
+  std::size_t cached_bytes_ = 0; ///< of the instances, as of the last flush
   std::set<identity> touched_;                    ///< instances that had input since the last flush
   std::set<std::pair<time_ms, identity>> timers_; ///< of the instances, as of the last flush
-  std::map<identity, std::map<subscriber_token, internal::subscriber_wish>> waiting_; ///< by topic without an advert
+  std::map<identity, std::set<subscriber_token>> waiting_; ///< by topic without an advert
   std::vector<internal::tag_subscription> tags_;
 };
 

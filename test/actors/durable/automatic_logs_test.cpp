@@ -120,7 +120,7 @@ TEST_CASE_FIXTURE(office, "automatic logs: a log drops what is handled, and hold
   publish_dots(4, 400);
   w.run_for(30'000);
   REQUIRE(report_at("books").archive->events == 1600);
-  w.sleep(internal::handled_event_age_ms);
+  w.sleep(internal::tail_age_ms);
   w.run_for(2 * automatic_log_survey_ms);
   CHECK(report_at("books").archive->events == 1200);
   restart_cleanly("books");

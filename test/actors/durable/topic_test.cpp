@@ -592,7 +592,7 @@ TEST_CASE("a durable engine goes on publishing while no other node confirms its 
   CHECK(*t.w.ask<std::string>(engine, run_atom_v, std::string{}) == std::string(count, 'x'));
 }
 
-TEST_CASE("a slow durable subscriber misses events beyond its queue and is told, and a log waits for it") {
+TEST_CASE("a slow durable subscriber misses unreliable events beyond its queue, and its node waits for it") {
   world w{test::seed()};
   w.start("a");
   const auto core = w["a"].core();
@@ -602,24 +602,18 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
   REQUIRE(engine->machine()->begin());
   REQUIRE(engine->machine()->subscribe(topic, 0));
   REQUIRE(engine->machine()->commit());
-  std::uint64_t missed = 0, seq = 0;
+  std::uint64_t seq = 0;
   const auto listener = caf::actor_cast<topic_listener_actor>(internal::make_event_sink(engine, "a"));
   const shared_bytes body{bytes((1 << 20) - 1024)};
   const auto events = [&](std::size_t count) {
     std::vector<topic_delivery> all;
-    while (all.size() < count) all.push_back({topic, topic, 1, ++seq, w.wall_ms() + 1, true, body});
+    while (all.size() < count) all.push_back({topic, topic, 1, ++seq, w.wall_ms() + 1, false, body});
     return all;
   };
   const auto take_all = [&] {
     std::size_t turns = 0;
-    while (const auto in = engine->machine()->begin_next()) {
-      if (in->message.protocol == internal::gap_protocol()) {
-        const auto gap = *internal::read_gap(in->message);
-        CHECK(gap.reason == gap_reason::too_slow);
-        missed += gap.lost.last - gap.lost.first + 1;
-      } else {
-        ++turns;
-      }
+    while (engine->machine()->begin_next()) {
+      ++turns;
       REQUIRE(engine->machine()->commit());
     }
     w.run_for(100);
@@ -629,12 +623,10 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
   w.run_for(1000);
   CHECK_FALSE(taken->has_value());
   CHECK(take_all() == 64);
-  CHECK(missed == 36);
   CHECK(taken->has_value());
   w.call<void>(listener, events(64));
   w.run_for(1000);
   CHECK(take_all() == 64);
-  CHECK(missed == 36);
   engine->machine()->close();
 }
 

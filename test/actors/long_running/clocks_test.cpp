@@ -39,24 +39,24 @@ struct lab_with_device : lab {
 
 } // namespace
 
-TEST_CASE("a running subscriber gets a gap for an event that a slow clock has dated before its beginning") {
+TEST_CASE("a running subscriber gets an event that a slow clock has dated before its beginning") {
   lab_with_device t;
   t.listen_at("server");
   t.restart_behind(hour_ms);
   t.say("before");
   t.w.step_clock("device", hour_ms);
   t.w.run_for(90'000);
-  CHECK(t.heard == texts{"misdated"});
+  CHECK(t.heard == texts{"before"});
   t.say("after");
   t.w.run_for(5000);
-  CHECK(t.heard == texts{"misdated", "after"});
+  CHECK(t.heard == texts{"before", "after"});
   t.heard.clear();
   t.listen_at("server", 10);
   t.w.run_for(5000);
   CHECK(t.heard == texts{"before", "after"});
 }
 
-TEST_CASE("a running subscriber gets that gap although the clock is corrected while the publisher is stopped") {
+TEST_CASE("a running subscriber gets that event although the clock is corrected while the publisher is stopped") {
   lab_with_device t;
   t.say("old");
   t.w.run_for(150'000);
@@ -71,13 +71,13 @@ TEST_CASE("a running subscriber gets that gap although the clock is corrected wh
   t.say("before");
   t.correct_while_stopped();
   t.w.run_for(90'000);
-  CHECK(t.heard == texts{"misdated"});
+  CHECK(t.heard == texts{"before"});
   t.say("after");
   t.w.run_for(5000);
-  CHECK(t.heard == texts{"misdated", "after"});
+  CHECK(t.heard == texts{"before", "after"});
 }
 
-TEST_CASE("a subscriber that resumes from a cursor gets that gap, and none for the old events") {
+TEST_CASE("a subscriber that resumes from a cursor gets that event, and no old one") {
   lab_with_device t;
   t.say("old");
   t.w.run_for(150'000);
@@ -89,10 +89,10 @@ TEST_CASE("a subscriber that resumes from a cursor gets that gap, and none for t
   t.restart_cleanly("server");
   t.resume_at("desk", cursor);
   t.w.run_for(90'000);
-  CHECK(t.heard == texts{"misdated"});
+  CHECK(t.heard == texts{"before"});
 }
 
-TEST_CASE("in a topic without a log replica, a misdated event arrives, or becomes a gap after a resumption") {
+TEST_CASE("in a topic without a log replica, such an event arrives, also after a resumption") {
   lab_with_device t{false};
   t.listen_at("server");
   t.w.run_for(5000);
@@ -109,10 +109,10 @@ TEST_CASE("in a topic without a log replica, a misdated event arrives, or become
   t.say("after");
   t.w.run_for(5000);
   std::ranges::sort(t.heard);
-  CHECK(t.heard == texts{"after", "after", "before", "misdated"});
+  CHECK(t.heard == texts{"after", "after", "before", "before"});
 }
 
-TEST_CASE("that gap comes late if the slow clock has reached the subscriber's beginning meanwhile") {
+TEST_CASE("events keep their order if the slow clock has reached the subscriber's beginning meanwhile") {
   lab_with_device t;
   t.listen_at("server");
   t.restart_behind(240'000);
@@ -121,10 +121,10 @@ TEST_CASE("that gap comes late if the slow clock has reached the subscriber's be
   t.say("second");
   t.w.step_clock("device", 240'000);
   t.w.run_for(90'000);
-  CHECK(t.heard == texts{"second", "misdated"});
+  CHECK(t.heard == texts{"first", "second"});
 }
 
-TEST_CASE("the old events of an offline publisher become one gap if no log replica had them in time") {
+TEST_CASE("the old events of an offline publisher arrive if no log had them when the subscription began") {
   lab_with_device t;
   t.w.cut_off("device");
   for (const auto* text : {"one", "two", "three"}) t.say(text);
@@ -135,7 +135,7 @@ TEST_CASE("the old events of an offline publisher become one gap if no log repli
   t.w.run_for(90'000);
   t.say("new");
   t.w.run_for(5000);
-  CHECK(t.heard == texts{"misdated", "new"});
+  CHECK(t.heard == texts{"one", "two", "three", "new"});
 }
 
 TEST_CASE("a subscriber gets no gap for an event that is known to be older than its subscription") {

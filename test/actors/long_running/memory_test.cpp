@@ -118,13 +118,15 @@ TEST_CASE_FIXTURE(bounded_lab, "a node does not read a log ahead for very many s
 
 TEST_CASE_FIXTURE(bounded_lab, "many topics together keep only their latest events") {
   for (std::size_t i = 0; i < 3 * topic_count; ++i) publish(topic_at("a", std::to_string(i)), 8);
+  w.run_for(2000);
   std::size_t stored = 0;
-  const auto reports = topics_at("a").reports();
-  for (const auto& report : *reports) {
-    CHECK(report.info.multicast.stored > 0);
-    stored += report.info.multicast.stored;
+  for (std::size_t i = 0; i < 3 * topic_count; ++i) {
+    tally got;
+    fetch_all(open(topic_at("a", std::to_string(i)), topic_history_max), got);
+    CHECK(got.events > 0);
+    stored += got.events;
   }
-  CHECK(stored * event_bytes <= memory_bytes / 8);
+  CHECK(stored * event_bytes <= memory_bytes / 4 + memory_bytes / 64);
 }
 
 TEST_CASE_FIXTURE(bounded_lab, "a publisher that is cut off refuses new events before it drops those of other topics") {

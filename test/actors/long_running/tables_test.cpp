@@ -16,7 +16,6 @@ node_options with_small_tables() {
   part_options parts;
   parts.topics.machine.instances_max = parts.topics.machine.subscribers_max = places;
   parts.topics.machine.adverts_max = 4 * places;
-  parts.topics.machine.multicast.chains_max = places / 2;
   parts.domains.machine.adverts.domains_max = places;
   parts.domains.machine.domains_max = parts.domains.machine.finds_max = places;
   parts.domains.machine.introducer.domains_max = parts.domains.machine.requester.attempts_max = places;
@@ -210,10 +209,9 @@ TEST_CASE_FIXTURE(small_lab, "a subscriber hears each of very many publishers on
   }
   w.run_for(40'000);
   CHECK(heard == published);
-  if (are_expelled) CHECK(topics_at("a").report(topic_at("a").id())->info.multicast.chains <= places / 2);
 }
 
-TEST_CASE_FIXTURE(small_lab, "a subscriber hears no event twice from a forgotten publisher that may publish again") {
+TEST_CASE_FIXTURE(small_lab, "a subscriber hears no event twice from a publisher that may publish again") {
   const auto& key = w.key("weather");
   const auto topic = key.identity();
   std::uint64_t version = 0;
@@ -235,7 +233,6 @@ TEST_CASE_FIXTURE(small_lab, "a subscriber hears no event twice from a forgotten
     REQUIRE(w[job(i)].join(domain_at("a").ticket()));
     publish_at(job(i));
   }
-  REQUIRE(topics_at("a").report(topic)->info.multicast.chains <= places / 2);
   publish_at(job(0));
   w.run_for(40'000);
   CHECK(heard == published);

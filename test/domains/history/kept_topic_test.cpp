@@ -1,161 +1,16 @@
-// The logs of a few nodes, whose messages and commits arrive at once. test/generated/topics has whole nodes under
-// faults. These tests are about liars, costs and limits.
+// The logs of a topic that has replicas. test/generated/topics has whole nodes under faults. These tests are about
+// liars, costs and limits.
+#include "domains/history/log_fixture.hpp"
 #include "hanse/domains/history/event_content.hpp"
-#include "hanse/domains/history/internal/kept_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
-#include "protocols/topics/event_signing.hpp"
 
 #include <doctest/doctest.h>
 
 namespace kept_topic_test {
 
-using namespace hanse;
-using namespace hanse::internal;
-using test::fake_identity;
+using namespace log_testing;
 
 namespace {
-
-const identity the_topic = fake_identity(1);
-constexpr std::uint64_t first_reader = 2;
-
-struct logger {
-  identity id;
-  std::optional<topic_retention> keeps;
-  std::map<bytes, bytes> rows = {};
-  std::unique_ptr<kept_topic> log = {};
-  std::size_t rows_read = 0, faults = 0;
-  std::vector<std::string> warnings = {};
-  std::function<void(log_answer&)> lies = {};
-  std::vector<chain_range> recorded_holes = {};
-  std::optional<std::vector<identity>> linked = {};
-};
-
-struct reading {
-  std::vector<std::string> events;
-  std::vector<topic_gap> gaps;
-};
-
-struct log_fixture {
-  capacity limits;
-  test::cheap_verifier verifier;
-  seeded_random random{1};
-  time_ms now = 1'000'000'000;
-  std::uint64_t numbers = 0;
-  std::size_t bytes_sent = 0;
-  std::deque<logger> nodes;
-  std::set<identity> away, banned, not_believed;
-  time_ms erased_ms = 0;
-  keeper_agreement agreement = keeper_agreement::all;
-
-  logger& add(std::optional<topic_retention> keeps = topic_retention{}) {
-    auto& n = nodes.emplace_back(logger{fake_identity(100 + nodes.size()), keeps});
-    restart(n);
-    return n;
-  }
-
-  void restart(logger& n) {
-    const log_disk disk = [&n](byte_view from, byte_view to, std::size_t limit, bool) -> expected<log_writes> {
-      log_writes found;
-      const auto end = to_bytes(to);
-      for (auto i = n.rows.lower_bound(to_bytes(from)); i != n.rows.end() && i->first < end && found.size() < limit;
-           ++i)
-        found.push_back({i->first, i->second});
-      n.rows_read += found.size();
-      return found;
-    };
-    n.log = std::make_unique<kept_topic>(
-        log_host{the_topic, fake_identity(2), disk, true, limits, verifier, random, [this] { return ++numbers; },
-                 [this](const identity& publisher) { return !banned.contains(publisher); },
-                 [this](const identity& node) { return !not_believed.contains(node); },
-                 [](const chain_key&) { return std::uint64_t{0}; }, [this](time_ms) { return agreement; }},
-        *read_labels(disk), now);
-    introduce();
-  }
-
-  void introduce() {
-    for (auto& n : nodes) {
-      log_peers peers{.retention = n.keeps, .has_joined = true, .erased_ms = erased_ms};
-      for (const auto& other : nodes) {
-        if (other.keeps)
-          peers.facts[&other == &n ? identity{} : other.id] = {*other.keeps, other.recorded_holes, other.linked};
-        if (&other != &n && other.keeps) peers.replicas[other.id] = true;
-        if (&other != &n && !away.contains(other.id) && !away.contains(n.id)) peers.near.push_back(other.id);
-      }
-      n.log->set_peers(std::move(peers), now);
-    }
-  }
-
-  void set_away(const logger& n, bool is_away) {
-    is_away ? void(away.insert(n.id)) : void(away.erase(n.id));
-    introduce();
-  }
-
-  /// Returns whether anything has happened.
-  bool perform(logger& n) {
-    auto effects = n.log->take_effects(now);
-    n.faults += effects.faults.size();
-    for (const auto& [event, why] : effects.warnings) n.warnings.emplace_back(event);
-    for (auto& [key, value] : effects.commit.value_or(log_writes{}))
-      value ? void(n.rows[key] = *std::move(value)) : void(n.rows.erase(key));
-    if (effects.commit) n.log->committed(now);
-    for (auto& [to, body] : effects.messages) {
-      if (away.contains(n.id) || away.contains(to)) continue;
-      if (auto message = n.lies ? decode_log_message(body) : errc::bad_type; message && message->index() == 1) {
-        n.lies(std::get<log_answer>(*message));
-        body = encode(*message);
-      }
-      bytes_sent += body.size();
-      for (auto& other : nodes)
-        if (other.id == to) REQUIRE(other.log->receive(n.id, body, now));
-    }
-    return effects.commit || !effects.messages.empty();
-  }
-
-  void run_for(time_ms duration, const std::function<void()>& each = {}) {
-    for (const auto end = now + duration; now < end; now += 100)
-      for (int round = 0, is_busy = 1; is_busy && round < 100; ++round) {
-        is_busy = 0;
-        if (each) each();
-        for (auto& n : nodes) is_busy |= perform(n) ? 1 : 0;
-      }
-  }
-
-  expected<unit> publish(logger& n, const identity& publisher, log_publication p) {
-    return n.log->publish(std::make_shared<test::cheap_signer>(publisher, 1), p);
-  }
-
-  void say(logger& n, const std::string& text) {
-    REQUIRE(publish(n, n.id, {shared_bytes{to_bytes(text)}}));
-    perform(n);
-  }
-
-  reading read_all(logger& n, time_ms duration = 3000) {
-    n.log->subscribe(first_reader, topic_cursor{the_topic});
-    return read_on(n, duration);
-  }
-
-  reading read_last(logger& n, std::uint32_t history) {
-    n.log->subscribe(first_reader, history, now, now);
-    return read_on(n, 3000);
-  }
-
-  reading read_on(logger& n, time_ms duration) {
-    reading got;
-    run_for(duration, [&] {
-      for (auto batch = n.log->read(first_reader, 1 << 20, now); !batch.entries.empty();
-           batch = n.log->read(first_reader, 1 << 20, now))
-        for (const auto& entry : batch.entries) {
-          if (entry->gap) got.gaps.push_back({the_topic, entry->range, *entry->gap});
-          for (const auto& e : entry->events)
-            if (e.mode != event_mode::join) got.events.emplace_back(as_text(e.body.view()));
-        }
-    });
-    n.log->unsubscribe(first_reader);
-    return got;
-  }
-};
-
-using texts = std::vector<std::string>;
 
 log_publication large_publication(const std::string& text) {
   large_body large{shared_bytes{to_bytes(text)}, {std::byte{7}}};
@@ -670,7 +525,7 @@ TEST_CASE_FIXTURE(log_fixture, "a log forgets the oldest chains of a publisher t
   const auto got = read_all(keeper, 500);
   CHECK(got.events == texts{"stays"});
   REQUIRE(got.gaps.size() == cursor_chains_max - 1);
-  CHECK(got.gaps.front().reason == gap_reason::forgotten);
+  CHECK(got.gaps.front().reason == gap_forgotten);
 }
 
 } // namespace kept_topic_test

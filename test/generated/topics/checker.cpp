@@ -59,7 +59,6 @@ private:
   void check_gap(std::size_t position) {
     const auto& x = reader_.items[position];
     const auto& lost = x.gap->lost;
-    if (x.gap->reason == hanse::gap_reason::misdated) return check_misdated(x);
     for (const auto& earlier : gaps_)
       require(earlier.chain != lost.chain || earlier.last < lost.first, "the gaps of a chain ascend", x);
     gaps_.push_back(lost);
@@ -98,20 +97,6 @@ private:
     };
     require(past_.has_lost_data || std::any_of(all_.begin(), all_.end(), is_excuse),
             "only retention or a lost disk makes a gap", x);
-  }
-
-  /// Old events that reach a keeper late become such a gap. It excuses no event that the reader is owed.
-  void check_misdated(const item& x) {
-    const auto& lost = x.gap->lost;
-    for (const auto& earlier : misdated_)
-      require(earlier.chain != lost.chain || earlier.last < lost.first, "the gaps of a chain ascend", x);
-    misdated_.push_back(lost);
-    const auto is_covered = [&lost](const hanse::chain_mark& place) { return covers(lost, place); };
-    for (const auto number : all_)
-      if (const auto& e = past_.events[number]; !e.may_repeat && std::ranges::any_of(e.places, is_covered))
-        require(number < reader_.first_new && !delivered_.contains(number),
-                "a gap for misdated events covers only skipped events from before the subscription", x,
-                ", event " + std::to_string(number));
   }
 
   void check_order() {
@@ -204,7 +189,7 @@ private:
   std::map<std::uint64_t, std::size_t> delivered_; ///< the position of each event among the items
   numbers in_gaps_;
   std::size_t first_expired_ = SIZE_MAX; ///< the position of the first such gap
-  std::vector<hanse::chain_range> gaps_, misdated_;
+  std::vector<hanse::chain_range> gaps_;
   std::map<hanse::identity, std::uint64_t> room_; ///< places in gaps at which no event is known, by publisher
   std::optional<breach> found_;
 };

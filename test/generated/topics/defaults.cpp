@@ -71,9 +71,7 @@ public:
 private:
   void subscribe() {
     hanse::subscribe_options options;
-    options.on_lost = [this](const hanse::topic_gap& gap) {
-      if (gap.reason != hanse::gap_reason::misdated) book("gap"); // that one is for events before the subscription
-    };
+    options.on_lost = [this](const hanse::topic_gap&) { book("gap"); };
     orders_.subscribe(caf::actor_cast<order_actor>(self_), options).then([this](const hanse::subscription& made) {
       subscription_ = made;
       site_.is_listening = true;

@@ -62,6 +62,14 @@ private:
   }
 };
 
+/// Returns a parcel with only this event.
+inline event_parcel sealed_alone(event_signer& signer, const topic_event& event) {
+  const auto wire = encode(event);
+  const byte_view view{wire};
+  const auto id = event_id(wire);
+  return seal_parcel(signer, {&view, 1}, {&id, 1});
+}
+
 /// An identity that looks like a key but has no private key.
 inline identity fake_identity(std::uint64_t n) {
   const auto hash = blake2b_256(as_byte_view(std::to_string(n)));

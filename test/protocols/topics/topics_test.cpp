@@ -1,8 +1,11 @@
 // The topics of a node: adverts, rosters, subscriptions by identity and tag, several domains, permissions. Several
-// nodes run on the simulated network.
+// nodes run on the simulated network. Their events are unreliable, because only logs carry the others.
 #include "hanse/protocols/topics/topics.hpp"
 
+#include "hanse/protocols/topics/named_topic.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "kit/network_fixture.hpp"
+#include "protocols/topics/event_signing.hpp"
 
 #include <doctest/doctest.h>
 
@@ -52,16 +55,16 @@ struct cluster : test::network_fixture {
   void advertise(int node, const topic_advert& a, int key) {
     REQUIRE(nodes[node]->add_advert(sign(a, key_of(key)).wire, now, out[node]));
   }
-  void subscribe(int node, int topic, subscriber_token token = 1, std::uint32_t history = 0) {
-    REQUIRE(nodes[node]->subscribe(key_of(topic).identity(), token, history, now, out[node]));
+  void subscribe(int node, int topic, subscriber_token token = 1) {
+    REQUIRE(nodes[node]->subscribe(key_of(topic).identity(), token, now, out[node]));
   }
   expected<unit> publishes(int node, int topic) {
     return nodes[node]->add_publisher(
         key_of(topic).identity(), std::make_shared<key_event_signer>(key_of(node + 1), random), now, now, out[node]);
   }
   void publish(int node, int topic, const std::string& text) {
-    REQUIRE(nodes[node]->publish(key_of(topic).identity(), key_of(node + 1).identity(), shared_bytes{to_bytes(text)},
-                                 event_mode::causal, now));
+    REQUIRE(nodes[node]->publish_unreliable(key_of(topic).identity(), key_of(node + 1).identity(),
+                                            shared_bytes{to_bytes(text)}));
     nodes[node]->flush(now, out[node]);
   }
   /// Node 0 publishes "before" to topic 50, and all nodes know every roster.
@@ -95,6 +98,8 @@ struct cluster : test::network_fixture {
         if (const auto* d = std::get_if<topic_deliver>(&effect)) {
           for (const auto token : *d->to)
             got[i].push_back(std::to_string(token) + ":" + std::string{as_text(d->event.body.view())});
+        } else if (const auto* f = std::get_if<topic_forked>(&effect)) {
+          forks.emplace(i, f->publisher);
         } else if (const auto* m = std::get_if<peer_message>(&effect)) {
           ++messages;
           net.send_datagram(std::to_string(i), std::to_string(std::ranges::find(ids, m->to) - ids.begin()), m->body,
@@ -111,7 +116,8 @@ struct cluster : test::network_fixture {
   std::vector<std::unique_ptr<topics>> nodes;
   std::vector<topics_effects> out;
   std::vector<texts> got;
-  std::set<std::size_t> deaf; ///< nodes that receive nothing
+  std::multimap<std::size_t, identity> forks; ///< the publishers that each node has reported
+  std::set<std::size_t> deaf;                 ///< nodes that receive nothing
 };
 
 constexpr time_ms round_trip_ms = 100;
@@ -151,7 +157,7 @@ TEST_CASE("topics: the first subscriber of a new topic has joined when all membe
   CHECK(c.got[0] == cluster::texts{"1:at once"});
 }
 
-TEST_CASE("topics: nodes that begin a topic together have joined after two round trips, and lose no event") {
+TEST_CASE("topics: nodes that begin a topic together have joined after two round trips, and hear each other") {
   for (const time_ms later_ms : {0, 10, 30, 60}) {
     CAPTURE(later_ms);
     cluster c{3, "full-mesh/1", slow_path};
@@ -161,25 +167,45 @@ TEST_CASE("topics: nodes that begin a topic together have joined after two round
     c.run(later_ms);
     c.subscribe(1, 50);
     REQUIRE(c.publishes(1, 50));
-    c.publish(1, 50, "first");
     c.run(2 * round_trip_ms);
     CHECK(c.has_joined(0, 50));
     CHECK(c.has_joined(1, 50));
-    c.run(3000);
+    c.publish(1, 50, "first");
+    c.run(round_trip_ms);
     CHECK(c.got[0] == cluster::texts{"1:first"});
   }
 }
 
-TEST_CASE("topics: a subscriber waits for a member that does not answer") {
+TEST_CASE("topics: a subscriber waits half a second for a member that does not answer") {
   cluster c{3, "full-mesh/1", slow_path};
   c.advertise(0, advert_of(50), 50);
   c.run(3000);
   c.deaf = {2};
   c.subscribe(0, 50);
-  c.run(multicast_config{}.join_alone_ms - 10);
+  c.run(490);
   CHECK(!c.has_joined(0, 50));
   c.run(20);
   CHECK(c.has_joined(0, 50));
+}
+
+TEST_CASE("topics: a subscriber does not wait for a member whose link is down") {
+  cluster c{3, "full-mesh/1", slow_path};
+  c.advertise(0, advert_of(50), 50);
+  c.run(3000);
+  c.deaf = {2};
+  SUBCASE("before it subscribes") {
+    c.nodes[0]->peer_down(c.ids[2], c.now, c.out[0]);
+    c.subscribe(0, 50);
+    c.run(round_trip_ms + 10);
+  }
+  SUBCASE("while it waits") {
+    c.subscribe(0, 50);
+    c.run(round_trip_ms + 10);
+    REQUIRE(!c.has_joined(0, 50));
+    c.nodes[0]->peer_down(c.ids[2], c.now, c.out[0]);
+  }
+  CHECK(c.has_joined(0, 50));
+  CHECK(c.nodes[0]->company_of(key_of(50).identity()).has_joined);
 }
 
 TEST_CASE("topics: a subscriber does not begin alone because a publisher's roster was lost") {
@@ -219,7 +245,7 @@ TEST_CASE("topics: events go only to nodes that take part in the topic") {
   CHECK(c.nodes[0]->info(key_of(50).identity())->nodes.empty());
 }
 
-TEST_CASE("topics: all events arrive although 30% of the messages are lost, over Plumtree as well") {
+TEST_CASE("topics: all nodes of a topic find each other although 30% of the messages are lost") {
   for (const auto* protocol : {"full-mesh/1", "plumtree/1"}) {
     CAPTURE(protocol);
     cluster c{6, protocol, {.loss_permille = 300}};
@@ -229,18 +255,16 @@ TEST_CASE("topics: all events arrive although 30% of the messages are lost, over
     const auto added = c.publishes(2, 50);
     REQUIRE_MESSAGE(added, to_string(added ? error{} : added.error()));
     c.run(20'000);
-    for (int i = 0; i < 20; ++i) {
-      c.publish(2, 50, std::to_string(i));
-      c.run(50);
+    for (const auto& n : c.nodes) {
+      CHECK(n->info(key_of(50).identity())->nodes.size() == 5);
+      CHECK(!n->company_of(key_of(50).identity()).near.empty());
     }
-    c.run(15'000);
-    for (const auto& got : c.got) CHECK(got.size() == 20);
   }
 }
 
 TEST_CASE("topics: a subscription to a tag includes later topics, but none of other domains") {
   cluster c{2};
-  REQUIRE(c.nodes[1]->subscribe_tag(domain_a, "t60", 3, 0, c.now, c.out[1]));
+  REQUIRE(c.nodes[1]->subscribe_tag(domain_a, "t60", 3, c.now, c.out[1]));
   c.run(100);
   c.advertise(0, advert_of(60), 60);
   auto other = advert_of(61, domain_b);
@@ -277,8 +301,7 @@ TEST_CASE("topics: only the publishers that the advert lists can publish") {
   c.subscribe(0, 50);
   CHECK(c.publishes(0, 50));
   CHECK(c.publishes(1, 50).code() == errc::permission_denied);
-  CHECK(c.nodes[0]->publish(key_of(50).identity(), key_of(2).identity(), {}, event_mode::causal, c.now).code() ==
-        errc::not_found);
+  CHECK(c.nodes[0]->publish_unreliable(key_of(50).identity(), key_of(2).identity(), {}).code() == errc::not_found);
 }
 
 TEST_CASE("topics: older versions of an advert and forged adverts are refused") {
@@ -300,29 +323,12 @@ TEST_CASE("topics: older versions of an advert and forged adverts are refused") 
   CHECK_FALSE(c.nodes[1]->find(key_of(51).identity()));
 }
 
-TEST_CASE("topics: a subscriber gets what is published while its node joins, but nothing earlier") {
-  cluster c{3, "full-mesh/1", {.latency_min = 50, .latency_max = 50}};
-  c.begin_topic();
-  c.run(1000);
-  c.subscribe(1, 50);
-  REQUIRE(c.nodes[2]->subscribe_tag(domain_a, "t51", 3, 0, c.now, c.out[2]));
-  c.run(10);
-  c.publish(0, 50, "during");
-  c.run(3000);
-  CHECK(c.got[1] == cluster::texts{"1:during"});
-  c.advertise(0, advert_of(51), 51);
-  REQUIRE(c.publishes(0, 51));
-  c.publish(0, 51, "the first of a later topic");
-  c.run(3000);
-  CHECK(c.got[2] == cluster::texts{"3:the first of a later topic"});
-}
-
-TEST_CASE("topics: a subscriber whose node returns to the domain gets what it has missed, and nothing twice") {
+TEST_CASE("topics: a subscriber whose node returns to the domain is still subscribed") {
   cluster c{2};
   c.subscribe(1, 50);
   c.begin_topic();
   c.run(1000);
-  c.nodes[1]->domain_left(domain_a, c.now, c.out[1]);
+  c.nodes[1]->domain_left(domain_a);
   c.publish(0, 50, "meanwhile");
   c.run(3000);
   topic_domain view;
@@ -331,15 +337,15 @@ TEST_CASE("topics: a subscriber whose node returns to the domain gets what it ha
   c.run(10'000);
   c.publish(0, 50, "after");
   c.run(1000);
-  CHECK(c.got[1] == cluster::texts{"1:before", "1:meanwhile", "1:after"});
+  CHECK(c.got[1] == cluster::texts{"1:before", "1:after"});
 }
 
 TEST_CASE("topics: a subscriber by tag gets new topics after its node has returned to the domain") {
   cluster c{2};
   c.begin_topic();
-  REQUIRE(c.nodes[1]->subscribe_tag(domain_a, "t51", 3, 0, c.now, c.out[1]));
+  REQUIRE(c.nodes[1]->subscribe_tag(domain_a, "t51", 3, c.now, c.out[1]));
   c.run(1000);
-  c.nodes[1]->domain_left(domain_a, c.now, c.out[1]);
+  c.nodes[1]->domain_left(domain_a);
   c.run(3000);
   topic_domain view;
   view.members = c.ids;
@@ -377,6 +383,21 @@ struct ranked_cluster : cluster {
   }
   expected<unit> remove(int node, int key) {
     return nodes[node]->remove(key_of(key).identity(), key_of(node + 1), now, out[node]);
+  }
+  bytes removal_by(const key_pair& key, const identity& topic) const {
+    return sign(topic_ruling{key.identity(), now, domain_a, topic, topic_verdict::removed}, key).wire;
+  }
+  /// The guest sends a ruling to node 2.
+  expected<unit> tell_ruling(byte_view wire) {
+    msgpack_writer m;
+    m.array(5);
+    m.unsigned_integer(6);
+    m.unsigned_integer(1);
+    m.blob(domain_a.wire());
+    m.blob(domain_b.wire());
+    m.array(1);
+    m.blob(wire);
+    return nodes[2]->receive(ids[3], m.view(), now, out[2]);
   }
   topic_standing standing(int node, int key) { return nodes[node]->info(key_of(key).identity())->standing; }
 };
@@ -418,7 +439,7 @@ TEST_CASE("topics: an older topic cannot be renamed to the name of an equal memb
 
 TEST_CASE("topics: a tag leads to a guest's events only while a member with the permission vouches for the topic") {
   ranked_cluster c;
-  REQUIRE(c.nodes[2]->subscribe_tag(domain_a, "weather", 3, 0, c.now, c.out[2]));
+  REQUIRE(c.nodes[2]->subscribe_tag(domain_a, "weather", 3, c.now, c.out[2]));
   REQUIRE(c.create(3, 60));
   REQUIRE(c.create(1, 61));
   c.run(3000);
@@ -458,15 +479,7 @@ TEST_CASE("topics: a ruling counts only with the signature of a member that may 
   const auto tells = [&](int by, topic_verdict verdict, bool is_forged = false) {
     auto wire = sign(topic_ruling{c.ids[by], c.now, domain_a, key_of(60).identity(), verdict}, key_of(by + 1)).wire;
     if (is_forged) wire.back() ^= std::byte{1};
-    msgpack_writer m;
-    m.array(5);
-    m.unsigned_integer(6);
-    m.unsigned_integer(1);
-    m.blob(domain_a.wire());
-    m.blob(domain_b.wire());
-    m.array(1);
-    m.blob(wire);
-    return c.nodes[2]->receive(c.ids[3], m.view(), c.now, c.out[2]);
+    return c.tell_ruling(wire);
   };
   CHECK(tells(3, topic_verdict::removed));
   CHECK(tells(1, topic_verdict::removed));
@@ -475,6 +488,60 @@ TEST_CASE("topics: a ruling counts only with the signature of a member that may 
   CHECK(c.standing(2, 60).creator == c.ids[1]);
   CHECK(tells(0, topic_verdict::removed));
   CHECK(c.standing(2, 60).is_removed);
+}
+
+TEST_CASE("topics: an introducer's removal erases nothing at other members") {
+  ranked_cluster c;
+  const auto topic = key_of(60).identity();
+  REQUIRE(c.create(1, 60));
+  c.run(3000);
+  CHECK(c.nodes[0]->erase(c.removal_by(key_of(1), topic), c.now, c.out[0]).code() == errc::permission_denied);
+  REQUIRE(c.remove(0, 60));
+  c.run(3000);
+  for (int node = 0; node < 4; ++node) {
+    CAPTURE(node);
+    CHECK(c.nodes[node]->is_removed(topic));
+    CHECK(c.nodes[node]->is_erased(topic) == (node == 0));
+  }
+}
+
+TEST_CASE("topics: the domain's owner and the topic's own key erase a topic at all members") {
+  ranked_cluster c;
+  c.set_levels({1, 5, topic_level_owner, 254});
+  const auto topic = key_of(60).identity();
+  REQUIRE(c.create(1, 60));
+  c.run(3000);
+  SUBCASE("the owner's node") {
+    REQUIRE(c.remove(2, 60));
+  }
+  SUBCASE("the owner's key, at another node") {
+    REQUIRE(c.nodes[1]->erase(c.removal_by(key_of(3), topic), c.now, c.out[1]));
+  }
+  SUBCASE("the topic's key") {
+    REQUIRE(c.nodes[1]->erase(c.removal_by(key_of(60), topic), c.now, c.out[1]));
+  }
+  SUBCASE("the topic's key, after an introducer's removal") {
+    REQUIRE(c.remove(0, 60));
+    c.run(3000);
+    REQUIRE(c.nodes[1]->erase(c.removal_by(key_of(60), topic), c.now, c.out[1]));
+  }
+  c.run(3000);
+  for (const auto& n : c.nodes) CHECK(n->is_erased(topic));
+}
+
+TEST_CASE("topics: the key of a name-only topic removes nothing, because every member can derive it") {
+  ranked_cluster c;
+  const auto advert = *named_topic(domain_a, "news");
+  const auto key = key_pair::from_seed(
+      blake2b_256({as_byte_view("hanse-named-topic-v1"), domain_a.wire(), as_byte_view("news")}).bytes);
+  const auto topic = advert.value.topic;
+  REQUIRE(key.identity() == topic);
+  REQUIRE(c.nodes[1]->create(advert.wire, key_of(2), c.now, c.out[1]));
+  c.run(3000);
+  CHECK(c.nodes[1]->erase(c.removal_by(key, topic), c.now, c.out[1]).code() == errc::permission_denied);
+  CHECK(c.tell_ruling(c.removal_by(key, topic)));
+  c.run(3000);
+  for (const auto& n : c.nodes) CHECK_FALSE(n->is_removed(topic));
 }
 
 TEST_CASE("topics: a member that sends very many adverts leaves room for those of others") {
@@ -539,20 +606,6 @@ TEST_CASE("topics: a domain with an unknown protocol or parameter is refused and
   CHECK(c.nodes[0]->domain_changed(domain_a, view, c.now, c.out[0]).code() == errc::bad_config);
 }
 
-TEST_CASE("topics: a later subscriber at the same node gets the history it asks for") {
-  cluster c{2};
-  c.advertise(0, advert_of(50), 50);
-  c.subscribe(0, 50, 1);
-  REQUIRE(c.publishes(0, 50));
-  c.run(3000);
-  for (int i = 0; i < 5; ++i) c.publish(0, 50, std::to_string(i));
-  c.pass();
-  c.got[0].clear();
-  c.subscribe(0, 50, 2, 2);
-  c.pass();
-  CHECK(c.got[0] == cluster::texts{"2:3", "2:4"});
-}
-
 TEST_CASE("topics: random messages are refused, and so are all messages of strangers") {
   cluster c{2};
   seeded_random noise{9};
@@ -581,12 +634,12 @@ TEST_CASE("topics: a restarted member is told again who takes part in a topic") 
   view.members = {key_of(1).identity()};
   REQUIRE(c.nodes[1]->domain_changed(domain_a, view, c.now, c.out[1]));
   c.advertise(1, advert_of(50), 50);
-  c.subscribe(1, 50, 1, 10);
-  c.run(1000); // too short for a node to join alone
-  CHECK(c.got[1] == cluster::texts{"1:before"});
+  c.subscribe(1, 50);
+  c.run(1000);
+  CHECK(c.nodes[1]->company_of(key_of(50).identity()).near == std::vector{c.ids[0]});
   c.publish(0, 50, "after");
   c.run(100);
-  CHECK(c.got[1] == cluster::texts{"1:before", "1:after"});
+  CHECK(c.got[1] == cluster::texts{"1:after"});
 }
 
 TEST_CASE("topics: when a member joins, only that member is told who takes part in which topics") {
@@ -601,13 +654,44 @@ TEST_CASE("topics: when a member joins, only that member is told who takes part 
   CHECK(c.messages - before == 8);
 }
 
-TEST_CASE("topics: the first subscriber of a node gets the history even if the node knows all participants") {
+TEST_CASE("topics: the proof of a fork reaches all nodes of the topic once, also those that come later") {
+  cluster c{4};
+  const auto topic = key_of(50).identity();
+  for (const int node : {1, 2}) c.subscribe(node, 50);
+  c.begin_topic();
+  key_event_signer signer{key_of(1), c.random};
+  const auto first_event = [&](const std::string& text) {
+    return test::sealed_alone(
+        signer, {topic, {c.ids[0], 1}, 1, event_mode::causal, c.now, {}, {}, {}, shared_bytes{to_bytes(text)}});
+  };
+  auto one = first_event("one"), other = first_event("other");
+  if (other.ids < one.ids) std::swap(one, other);
+  c.nodes[1]->report_fork(topic, {to_bytes(one.wire.view()), to_bytes(other.wire.view())}, c.out[1]);
+  c.run(1000);
+  CHECK(c.forks.size() == 3);
+  c.subscribe(3, 50);
+  c.run(1000);
+  CHECK((c.forks == decltype(c.forks){{0, c.ids[0]}, {1, c.ids[0]}, {2, c.ids[0]}, {3, c.ids[0]}}));
+  CHECK(c.nodes[0]->publish_unreliable(topic, c.ids[0], {}).code() == errc::permission_denied);
+}
+
+TEST_CASE("topics: a false proof of a fork counts against its sender, and the repair messages of 0.10 are ignored") {
   cluster c{2};
   c.begin_topic();
-  c.run(100);
-  c.subscribe(1, 50, 1, 10);
-  c.run(500);
-  CHECK(c.got[1] == cluster::texts{"1:before"});
+  c.run(1000);
+  const auto topic = key_of(50).identity();
+  const auto answer_to = [&](const bytes& body) {
+    topics_effects out;
+    CHECK(c.nodes[0]->receive(c.ids[1], internal::encode_array(4U, 1U, topic, 1U, byte_view{body}), c.now, out));
+    return out;
+  };
+  CHECK(answer_to(internal::encode_array(3U, 1U, 7U)).empty());
+  key_event_signer signer{key_of(1), c.random};
+  const auto parcel = test::sealed_alone(signer, {topic, {c.ids[0], 1}, 1, event_mode::causal, c.now, {}, {}, {}, {}});
+  const auto wire = to_bytes(parcel.wire.view());
+  const auto out = answer_to(internal::encode_array(5U, 1U, encode(fork_proof{wire, wire})));
+  REQUIRE(out.size() == 1);
+  CHECK(std::get<peer_faulted>(out.front()).peer == c.ids[1]);
 }
 
 } // namespace topics_test

@@ -74,9 +74,8 @@ private:
   const key_pair key_;
   random_source& random_;
   std::deque<shared_bytes> remembered_;
-  std::uint64_t last_id_ = 0;       ///< of the latest message that it invented
-  std::vector<event_dep> invented_; ///< what its misleading event depends on
-  test::disk_tables backup_;        ///< an old copy of the tables of its domains
+  std::uint64_t last_id_ = 0; ///< of the latest message that it invented
+  test::disk_tables backup_;  ///< an old copy of the tables of its domains
 };
 
 } // namespace hanse::sim

@@ -54,7 +54,6 @@ protected:
   /// These testify if a table exceeds its limit.
   void check_size(std::string_view table, std::uint64_t size, std::uint64_t most);
   void check_sizes(const router& machine);
-  void check_sizes(const topics& machine);
 
   /// These testify to the forks that the node has found, and to an advert that it now holds.
   void report_forks(const domain_effects::value_type& effect);

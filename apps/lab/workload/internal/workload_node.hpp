@@ -51,7 +51,6 @@ public:
   std::size_t held_messages() const { return alive() ? router_->streams().pending : 0; }
   const advert_store& adverts() const { return router_->known().adverts(); } ///< precondition: alive()
   domain_view_at sight() const;                                              ///< precondition: alive()
-  std::size_t events_held() const; ///< the number of received events that wait for others
   void add_drops(counts& all) const;
 
 private:
@@ -87,6 +86,7 @@ private:
   // workload_domain.cpp
   void performs(const domain_node& machine, const domain_effects& out) override;
   void performs(const topics& machine, const topics_effects& out) override;
+  void tells_subscriber(const topic_gap& gap) override;
   void topics_follow(const identity& domain, bool is_member) override;
   void start_domain();
   void operate();
