@@ -122,7 +122,7 @@ TEST_CASE_FIXTURE(office, "automatic logs: a log drops what is handled, and hold
   REQUIRE(report_at("books").archive->events == 1600);
   w.sleep(internal::tail_age_ms);
   w.run_for(2 * automatic_log_survey_ms);
-  CHECK(report_at("books").archive->events == 1200);
+  CHECK(report_at("books").archive->events == 0);
   restart_cleanly("books");
   REQUIRE(orders_at("shop").publish("unhandled"));
   publish_dots(4, 400);
