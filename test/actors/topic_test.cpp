@@ -190,7 +190,7 @@ TEST_CASE_FIXTURE(topic_fixture, "an event of a node that may not publish is dro
   out.clear();
   // This also tells b that c takes part.
   REQUIRE(forger.add_publisher(topic, std::make_shared<key_event_signer>(key_of(107), random), 1, now, out));
-  REQUIRE(forger.publish(topic, c->node->id(), text("forbidden"), event_mode::causal, now));
+  REQUIRE(forger.publish_unreliable(topic, c->node->id(), text("forbidden")));
   forger.flush(now, out);
   const auto before = drops(*b->node, errc::permission_denied);
   for (const auto& effect : out)
@@ -278,7 +278,7 @@ TEST_CASE_FIXTURE(topic_fixture, "after a restart, a node gets the events of its
   CHECK(eventually([&] { return a->topics->report(topic)->info.multicast.delivered == 3; }));
 }
 
-TEST_CASE_FIXTURE(topic_fixture, "a body that is too large for an event is sent as content, and the order is kept") {
+TEST_CASE_FIXTURE(topic_fixture, "a body that is too large for an event comes from the log, and the order is kept") {
   auto a = host(110), b = host(111);
   const auto domain = domain_of(154, {a.get(), b.get()});
   const auto advert = topic_of(164, domain);
@@ -297,8 +297,8 @@ TEST_CASE_FIXTURE(topic_fixture, "a body that is too large for an event is sent 
     std::lock_guard guard{log->mutex};
     CHECK(log->texts == all);
   }
-  CHECK(a->blocks->report()->domains.at(0).usage.blocks > 0); // few: every block of these bodies is the same
-  // Somebody who comes later gets them from the blocks, too.
+  CHECK(a->blocks->report()->domains.at(0).usage.blocks == 0);
+  // A later subscriber gets them, too.
   auto late = std::make_shared<event_log>();
   REQUIRE(log_events(*b, topic, late, 100));
   CHECK(eventually([&] { return late->size() == all.size(); }));

@@ -148,7 +148,10 @@ TEST_CASE_FIXTURE(office, "automatic logs: a cancelled subscription gives back i
   w.sleep(ended_keeping_min_ms);
   w.run_for(700'000);
   for (const auto* name : {"shop", "books", "audit"})
-    for (const auto* table : {"topic-log", "topic-keeping", "topic-replica"}) CHECK(rows_at(name, table) == 0);
+    for (const auto* table : {"topic-keeping", "topic-replica"}) CHECK(rows_at(name, table) == 0);
+  w.sleep(internal::tail_age_ms);
+  w.run_for(700'000);
+  for (const auto* name : {"shop", "books", "audit"}) CHECK(rows_at(name, "topic-log") <= 2); // the label and the chain
 }
 
 TEST_CASE_FIXTURE(office, "automatic logs: an operator's replica takes over, with the usual retention") {
@@ -202,7 +205,7 @@ TEST_CASE_FIXTURE(office, "automatic logs: an event that its engine does not han
   CHECK(missed == 1);
 }
 
-TEST_CASE_FIXTURE(office, "only force erases the last log of a topic") {
+TEST_CASE_FIXTURE(office, "only force ends the last log replica of a topic") {
   REQUIRE(orders_at("shop").keep());
   REQUIRE(orders_at("shop").publish("word"));
   auto& topics = *w["shop"].parts()->topics;
@@ -210,34 +213,28 @@ TEST_CASE_FIXTURE(office, "only force erases the last log of a topic") {
   CHECK(topics.keep(topic, false).code() == errc::permission_denied);
   CHECK(topics.remove(topic).code() == errc::permission_denied);
   CHECK(report_at("shop").archive->events == 1);
-  SUBCASE("the replica ends") {
-    REQUIRE(topics.keep(topic, false, true));
-  }
-  SUBCASE("the topic is removed") {
-    REQUIRE(topics.remove(topic, true));
-  }
+  REQUIRE(topics.keep(topic, false, true));
+  w.run_for(5000);
+  CHECK_FALSE(report_at("shop").kept);
+  REQUIRE(topics.remove(topic));
   w.run_for(5000);
   CHECK(rows_at("shop", "topic-log") == 0);
 }
 
-TEST_CASE_FIXTURE(office, "the last events of a chain become a gap in a topic without a log") {
+TEST_CASE_FIXTURE(office, "the last events of a chain outlast their publisher's restart in a topic without a log replica") {
   subscribe_plainly("books");
   REQUIRE(orders_at("shop").publish("first "));
   w.run_for(3000);
   w.crash("books");
   for (int chain = 0; chain < 2; ++chain) {
-    REQUIRE(orders_at("shop").publish("lost "));
+    REQUIRE(orders_at("shop").publish("later "));
     restart_cleanly("shop");
   }
   start("books");
   subscribe_plainly("books");
   w.run_for(60'000);
-  CHECK(heard == "first ");
-  CHECK(missed == 2);
-  restart_cleanly("books");
-  subscribe_plainly("books");
-  w.run_for(60'000);
-  CHECK(missed == 2);
+  CHECK(heard == "first later later ");
+  CHECK(missed == 0);
 }
 
 } // namespace automatic_logs_test

@@ -81,7 +81,6 @@ struct plain_topic_world {
     REQUIRE(w[name].domain("lab"));
   }
 
-  bool has_unlogged(const std::string& name) { return !w.disk_of(name).tables["topic-unlogged"].empty(); }
 
   std::string ticket;
   std::string heard;
@@ -145,31 +144,26 @@ TEST_CASE("a subscriber gets each event once while keeping ends and begins again
   CHECK(t.missed == 0);
 }
 
-TEST_CASE("ending a topic frees its room at all nodes") {
+TEST_CASE("erasing a topic frees its space at all nodes") {
   topic_world t{test::seed()};
   const auto has_log = [&t](const char* node) { return !t.w.disk_of(node).tables["topic-log"].empty(); };
   REQUIRE(t.words().publish("word"));
   t.w.run_for(3000);
   REQUIRE((has_log("client") && has_log("a")));
   t.w.crash("a");
-  bool is_removed = false;
-  SUBCASE("removed") {
-    is_removed = true;
-    REQUIRE(t.w["client"].parts()->topics->remove(t.words().id(), true));
-  }
-  SUBCASE("no longer kept") {
-    REQUIRE(t.words().keep(false, true));
-  }
+  auto& topics = *t.w["client"].parts()->topics;
+  const auto advert = topics.report(t.words().id())->info.advert.value;
+  const auto owner = t.w["client"].owner_key(t.w["client"].parts()->domains->report(advert.domain)->name);
+  const topic_ruling removal{owner.identity(), t.w.wall_ms(), advert.domain, advert.topic, topic_verdict::removed};
+  REQUIRE(topics.erase(sign(removal, owner)));
   t.w.run_for(3000);
   CHECK_FALSE(has_log("client"));
   t.w.restart("a");
   t.w.run_for(10'000);
-  if (is_removed) CHECK_FALSE(has_log("a"));
-  const auto& rows = t.w.disk_of("a").tables["topic-log"]; // its durable subscriber may begin a new log
-  CHECK(std::ranges::none_of(rows, [](const auto& row) { return mentions(std::string{as_text(row.second)}, "word"); }));
+  CHECK_FALSE(has_log("a"));
 }
 
-TEST_CASE("an event that its node has lost before it heard of the keeper becomes a gap") {
+TEST_CASE("an event outlasts a crash of its node before that has heard of the keeper") {
   plain_topic_world t{{"keeper", "away"}};
   t.w.cut_off("away");
   SUBCASE("it has restarted in the split") {
@@ -179,51 +173,29 @@ TEST_CASE("an event that its node has lost before it heard of the keeper becomes
   SUBCASE("it has not noticed the split yet") {}
   REQUIRE(t.words_at("keeper").keep());
   t.subscribe_at("keeper", 0);
-  REQUIRE(t.words_at("away").publish("lost"));
-  t.w.run_for(30'000);
-  t.w.crash("away");
-  t.w.heal();
-  t.restart("away");
-  t.w.run_for(60'000);
-  CHECK(t.missed == 1);
-  CHECK(t.heard == "");
-  CHECK_FALSE(t.has_unlogged("away"));
-}
-
-TEST_CASE("an event that its node has lost before it heard of the keeper is no gap if another node has it") {
-  plain_topic_world t{{"keeper", "away", "witness"}};
-  t.subscribe_at("witness", 0);
-  t.w.cut_off("keeper");
-  REQUIRE(t.words_at("keeper").keep());
   REQUIRE(t.words_at("away").publish("saved"));
   t.w.run_for(30'000);
-  REQUIRE(t.has_unlogged("away"));
   t.w.crash("away");
   t.w.heal();
   t.restart("away");
   t.w.run_for(60'000);
-  t.heard.clear();
-  t.subscribe_at("keeper", topic_history_max);
-  t.w.run_for(10'000);
-  CHECK(t.heard == "saved");
   CHECK(t.missed == 0);
+  CHECK(t.heard == "saved");
 }
 
-TEST_CASE("a node says when it forgets events that it has published before it could hear of a keeper") {
+TEST_CASE("a node that restarts a hundred times while it is cut off loses no event") {
   plain_topic_world t{{"founder", "away"}};
+  t.subscribe_at("founder", 0);
   t.w.cut_off("away");
-  const auto has_warned = [&t] {
-    return std::ranges::any_of(t.w.trace(),
-                               [](const auto& line) { return mentions(line, "unlogged_events_forgotten"); });
-  };
-  for (std::size_t chains = 0; chains <= topic_unlogged_chains_max; ++chains) {
-    REQUIRE_FALSE(has_warned());
+  for (int restarts = 0; restarts < 100; ++restarts) {
     t.w.crash("away");
     t.restart("away");
-    REQUIRE(t.words_at("away").publish("word"));
-    t.w.run_for(2 * topic_unlogged_pause_ms);
+    REQUIRE(t.words_at("away").publish("x"));
   }
-  CHECK(has_warned());
+  t.w.heal();
+  t.w.run_for(90'000);
+  CHECK(t.heard == std::string(100, 'x'));
+  CHECK(t.missed == 0);
 }
 
 TEST_CASE("the events of a restored node arrive although its clock was once ahead") {
@@ -335,7 +307,6 @@ TEST_CASE("a node that is in touch with all members writes nothing for a topic w
   t.w.run_for(2 * 60'000);
   t.w.crash("b");
   t.w.run_for(30'000);
-  CHECK_FALSE(t.has_unlogged("a"));
 }
 
 TEST_CASE("a new keeper gets the events of a node that no longer takes part") {
@@ -375,28 +346,6 @@ TEST_CASE("a node whose subscriber has ended stays in the topic until a keeper h
   CHECK(t.heard == "word");
   t.w.run_for(longest_poll_ms);
   CHECK_FALSE(topics.report(topic)->info.here);
-}
-
-TEST_CASE("a node that is about to leave a topic stays for an event that arrives after its offer") {
-  plain_topic_world t{{"keeper", "publisher", "witness"}};
-  REQUIRE(t.words_at("keeper").keep());
-  t.w.run_for(3'000);
-  for (const auto* name : {"witness", "publisher"}) REQUIRE(t.words_at(name).publish("old "));
-  t.w.run_for(10'000);
-  t.w.crash("witness");
-  t.restart("witness");
-  t.w.run_for(5'000); // the keeper has confirmed the offer, but the log is still open
-  t.w.crash("keeper");
-  REQUIRE(t.words_at("publisher").publish("new"));
-  t.w.run_for(30'000);
-  t.w.crash("publisher");
-  t.w.run_for(300'000);
-  t.restart("keeper");
-  t.subscribe_at("keeper", topic_history_max);
-  t.w.run_for(120'000);
-  CHECK(t.heard == "old old new");
-  t.w.run_for(longest_poll_ms);
-  CHECK_FALSE(t.w["witness"].parts()->topics->report(t.words_at("keeper").id())->info.here);
 }
 
 TEST_CASE("a durable subscriber that was away gets, once, an event that a slow clock has dated before its beginning") {
@@ -480,7 +429,8 @@ TEST_CASE("a durable subscriber is told how many events are gone") {
   REQUIRE(t.words().keep(false, true));
   for (int i = 0; i < 5; ++i) REQUIRE(t.words().publish("x"));
   t.w.run_for(30'000);
-  reboot(t.w, "client");
+  t.w.sleep(automatic_log_age_ms + internal::tail_age_ms);
+  t.w.run_for(30'000);
   REQUIRE(t.words().publish("last"));
   t.w.restart("a");
   t.await_subscription();

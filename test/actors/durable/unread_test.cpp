@@ -109,10 +109,10 @@ TEST_CASE_FIXTURE(lone_topic, "unread: waiting events outlast clean restarts of 
   restart();
   CHECK(read(open({.cursor = cursor})) == "cde");
   CHECK(read(open({.cursor = cursor})) == "");
-  CHECK(read(open({.cursor = after_a})) == "-cde"); // a reader that has lost the answer with "b"
-  CHECK(read(open({.history = 1})) == "");
+  CHECK(read(open({.cursor = after_a})) == "bcde"); // a reader that has lost the answer with "b"
+  CHECK(read(open({.history = 1})) == "e");
   w.run_for(8ULL * 24 * 3'600'000);
-  CHECK(w.disk_of("a").tables["topic-unread"].empty());
+  CHECK(read(open({.cursor = after_a})) == "-");
 }
 
 /// Reads the events that begin with `run_atom`. Version 1 expects a number where version 2 expects a text.

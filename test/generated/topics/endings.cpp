@@ -72,36 +72,27 @@ void erase_behind_a_node(fleet& f, const std::function<void(hanse::node_topics&)
 void removed_topic(fleet& f) {
   erase_behind_a_node(f, [&f](hanse::node_topics& topics) {
     const auto advert = topics.report(f.topics.front())->info.advert;
-    f.w.expect(topics.remove(f.topics.front(), true).has_value(), "the founder removes the topic");
+    const auto owner = f.owner();
+    const hanse::topic_ruling removal{owner.identity(), f.w.wall_ms(), advert.value.domain, advert.value.topic,
+                                      hanse::topic_verdict::removed};
+    f.w.expect(topics.erase(sign(removal, owner)).has_value(), "the owner erases the topic");
     f.w.run_for(2'000);
     f.w.expect(topics.add(advert).has_value(), "the founder creates the topic again");
     f.keep(founder_of(f), {});
   });
 }
 
+/// A node that has an event misses that the last keeper has ended, and that it has begun again.
 void ended_keeping(fleet& f) {
-  erase_behind_a_node(f, [&f](hanse::node_topics& topics) {
-    f.w.expect(topics.keep(f.topics.front(), false, true).has_value(), "the last keeper ends");
-    f.w.run_for(2'000);
-    f.keep(founder_of(f), {});
-  });
-}
-
-void ended_under_a_fast_clock(fleet& f) {
-  auto& founder = founder_of(f);
-  const auto restart_with = [&](std::int64_t ahead_ms) {
-    f.w.run_for(2'000);
-    f.kill(founder);
-    f.w.set_clock(founder.name, ahead_ms);
-    f.repair(founder);
-  };
-  erase_behind_a_node(f, [&](hanse::node_topics& /*of_earlier_start*/) {
-    restart_with(3'600'000);
-    f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false, true).has_value(),
-               "the last keeper ends");
-    restart_with(0);
-    f.keep(founder, {});
-  });
+  leave_it_to_the_founder(f);
+  auto &founder = founder_of(f), &absent = *f.members().back();
+  const auto number = publish_one(f, absent);
+  f.kill(absent);
+  f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false, true).has_value(), "the last keeper ends");
+  f.w.run_for(2'000);
+  f.keep(founder, {});
+  f.calm_down();
+  f.w.expect(history_at(f, absent, number).contains(number), "the end of a keeper erases nothing");
 }
 
 void departed_keeper(fleet& f) {
@@ -274,14 +265,13 @@ struct ending {
   void (*perform)(fleet&);
 };
 
-constexpr std::array<ending, 12> endings{{{"removed_topic", removed_topic},
+constexpr std::array<ending, 11> endings{{{"removed_topic", removed_topic},
                                           {"ended_keeping", ended_keeping},
                                           {"departed_keeper", departed_keeper},
                                           {"expiry_behind_a_keeper", expiry_behind_a_keeper},
                                           {"loss_behind_a_keeper", loss_behind_a_keeper},
                                           {"expired_large_event", expired_large_event},
                                           {"keeper_behind_a_departure", keeper_behind_a_departure},
-                                          {"ended_under_a_fast_clock", ended_under_a_fast_clock},
                                           {"meeting_after_a_file", meeting_after_a_file},
                                           {"retention_raised_behind_a_keeper", retention_raised_behind_a_keeper},
                                           {"keeper_behind_a_stop", keeper_behind_a_stop},

@@ -83,6 +83,7 @@ public:
 
   site& add_site(); ///< a further node joins
   void promote(site& at);
+  hanse::key_pair owner();
   void change_dissemination(); ///< the owner signs a new advert
   void change_owner();         ///< a successor inherits the domain
 
@@ -127,7 +128,6 @@ private:
   void enter_domain(site& at);
   void await_keepers(const site& at);
   void change_domain(const std::string& what, const std::function<bool(hanse::node_domains&)>& change);
-  hanse::key_pair owner();
   void subscribe(reader& r);
   void state_keeping(site& at);
   bool knows_keepers(const site& at);
