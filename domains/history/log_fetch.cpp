@@ -385,7 +385,7 @@ std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& h
   const auto note_old = [&old](const std::vector<log_obstacle>& obstacles) {
     for (const auto& o : obstacles) old.pass(o.range.chain, o.range.first - 1);
   };
-  note(here, heeds_all || context_.peers.retention);
+  note(here, heeds_all || context_.peers.retention || context_.peers.replicas.empty());
   note_old(here);
   for (const auto& [node, s] : sources_) {
     if (!s.obstacles) continue;
@@ -475,7 +475,9 @@ std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector
   if (found.empty() && verdict_ms_ != UINT64_MAX) return {};
   if (found.empty()) {
     auto common = common_gaps(here, true);
-    if (common.empty()) common = common_gaps(here, false);
+    // Two logs may each hold back what the other lacks. Without a replica, a later date frees those entries first.
+    if (common.empty() && (!context_.peers.replicas.empty() || free_until_ms() == any_date_ms))
+      common = common_gaps(here, false);
     if (common.empty() && free_until_ms() != any_date_ms && absent.lack_all_that_others_lack()) {
       free_until_ms_ = next_held_date(here);
       verdict_ms_ = now;

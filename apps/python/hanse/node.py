@@ -202,7 +202,7 @@ class Node(Administration):
         return self._client.finding_topic
 
     async def publish(self, topic: str, *values: Any, handler: str | None = None) -> None:
-        """Publishes an event. Returns when it is on its way, or in a kept topic when it is on a disk."""
+        """Publishes an event. Returns when it is in the node's log."""
         client = self._client
         async with client.finding_topic:  # events that begin together share one look-up, and keep their order
             if topic not in client.topics or client.caller and client.caller._failure:  # the node has been away

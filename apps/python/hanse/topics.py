@@ -345,7 +345,7 @@ class Topic:
                 await link.ask("topic_create", domain=self._domain, name=self.name, renews=True)
 
     async def publish(self, *values: Any, handler: str | None = None) -> None:
-        """Publishes an event. Returns when it is on its way, or in a kept topic when it is on a disk."""
+        """Publishes an event. Returns when it is in the node's log."""
         await self._renew()
         await self._node.publish(self.identity, *values, handler=handler)
 

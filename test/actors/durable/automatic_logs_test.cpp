@@ -221,7 +221,8 @@ TEST_CASE_FIXTURE(office, "only force ends the last log replica of a topic") {
   CHECK(rows_at("shop", "topic-log") == 0);
 }
 
-TEST_CASE_FIXTURE(office, "the last events of a chain outlast their publisher's restart in a topic without a log replica") {
+TEST_CASE_FIXTURE(office,
+                  "the last events of a chain outlast their publisher's restart in a topic without a log replica") {
   subscribe_plainly("books");
   REQUIRE(orders_at("shop").publish("first "));
   w.run_for(3000);

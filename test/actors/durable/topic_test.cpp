@@ -81,7 +81,6 @@ struct plain_topic_world {
     REQUIRE(w[name].domain("lab"));
   }
 
-
   std::string ticket;
   std::string heard;
   std::uint64_t missed = 0;

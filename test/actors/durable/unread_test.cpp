@@ -112,7 +112,7 @@ TEST_CASE_FIXTURE(lone_topic, "unread: waiting events outlast clean restarts of 
   CHECK(read(open({.cursor = after_a})) == "bcde"); // a reader that has lost the answer with "b"
   CHECK(read(open({.history = 1})) == "e");
   w.run_for(8ULL * 24 * 3'600'000);
-  CHECK(read(open({.cursor = after_a})) == "-");
+  CHECK(read(open({.cursor = after_a})) == "----");
 }
 
 /// Reads the events that begin with `run_atom`. Version 1 expects a number where version 2 expects a text.

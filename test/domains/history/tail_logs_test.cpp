@@ -109,6 +109,22 @@ TEST_CASE("tails: each event arrives once and in causal order, although messages
   }
 }
 
+TEST_CASE_FIXTURE(tails, "tails: a reader gets the events of two logs that each have a hole for those of the other") {
+  auto &a = add_tail(), &b = add_tail();
+  set_away(b, true);
+  say(a, "of a");
+  say(b, "of b");
+  const auto of_a = only_chain_of(a), of_b = only_chain_of(b);
+  a.log->import(gap_entry({of_b, 1, 1}, gap_reason::expired, now), now);
+  b.log->import(gap_entry({of_a, 1, 1}, gap_reason::expired, now), now);
+  run_for(1000);
+  set_away(b, false);
+  auto got = read_all(a, 10'000);
+  std::ranges::sort(got.events);
+  CHECK(got.events == texts{"of a", "of b"});
+  CHECK(got.gaps.empty());
+}
+
 TEST_CASE_FIXTURE(tails, "tails: a lost last event arrives, although no later one shows the loss") {
   auto &publisher = add_tail(), &reader = add_tail();
   say(publisher, "first");

@@ -60,6 +60,7 @@ public:
 
   // --- the owner ---
 
+  const hanse::key_pair& owner() { return w.key("owner " + std::to_string(owners_)); }
   void publish(const person& where); ///< the next version of `config`
   void checkpoint(const person& maker);
   void upgrade();
@@ -97,7 +98,6 @@ public:
 private:
   void take_rotated_key(); ///< which newcomers need after an expulsion
 
-  const hanse::key_pair& owner() { return w.key("owner " + std::to_string(owners_)); }
   bool knows_members(const person& p);
 
   bool are_laptops_; ///< their addresses are always out of date, so they have to hear each other

@@ -492,7 +492,9 @@ void retired_creator(step& s) {
   c.w.run_for(5'000);
   const auto advert = c.done(c.at(keeper).topics->report(topic), "a node knows the topic").info.advert;
   c.done(c.at(remover).topics->add(advert), "the introducer knows the topic");
-  c.done(c.at(remover).topics->remove(topic, true), "the introducer removes a topic");
+  const hanse::topic_ruling removal{c.owner().identity(), c.w.wall_ms() + 1, advert.value.domain, topic,
+                                    hanse::topic_verdict::removed};
+  c.done(c.at(remover).topics->erase(sign(removal, c.owner())), "the owner erases a topic");
   c.w.run_for(15'000);
   c.w.crash(away.name);
   c.done(c.at(creator).topics->add(advert), "a member creates the topic again");

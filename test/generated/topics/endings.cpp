@@ -88,7 +88,8 @@ void ended_keeping(fleet& f) {
   auto &founder = founder_of(f), &absent = *f.members().back();
   const auto number = publish_one(f, absent);
   f.kill(absent);
-  f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false, true).has_value(), "the last keeper ends");
+  f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false, true).has_value(),
+             "the last keeper ends");
   f.w.run_for(2'000);
   f.keep(founder, {});
   f.calm_down();
