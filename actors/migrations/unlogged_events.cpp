@@ -1,5 +1,5 @@
 // See unlogged_events.hpp.
-#include "hanse/actors/migrations/unlogged_events.hpp"
+#include "hanse/actors/topics/unlogged_events.hpp"
 
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"

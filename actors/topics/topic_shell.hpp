@@ -5,7 +5,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
-#include "hanse/actors/migrations/unlogged_events.hpp"
+#include "hanse/actors/topics/unlogged_events.hpp"
 #include "hanse/actors/subscription_limits.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"
 

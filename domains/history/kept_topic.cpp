@@ -114,7 +114,7 @@ void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
 
 time_ms kept_topic::patience_for(const early_entry& e) const {
   const auto& peers = context_.peers;
-  if (peers.replicas.empty() && !peers.has_log(e.from)) return unlogged_patience_ms;
+  if (!e.from) return unlogged_patience_ms;
   const bool is_fetching = fetch_.next_timer() != UINT64_MAX;
   return peers.further.empty() && peers.replicas.empty() && !is_fetching ? reachable_patience_ms : absent_patience_ms;
 }
@@ -220,7 +220,7 @@ void kept_topic::submit(time_ms now) {
   log_writes writes;
   const bool was_overdue = log_->is_overdue();
   if (context_.host.clock_lead_ms) log_->set_clock_lead(context_.host.clock_lead_ms());
-  if (!context_.peers.retention && log_->totals().size_bytes > context_.tail_bytes)
+  if ((!context_.peers.retention || log_->is_automatic()) && log_->totals().size_bytes > context_.tail_bytes)
     context_.host.limits.kept_event_bytes.note_reached();
   survives(log_->trim(now));
   if (log_->is_overdue() && !was_overdue) look(now);

@@ -36,11 +36,6 @@ std::optional<topic_retention> log_peers::retention_of(const identity& node) con
   return facts.at(node).retention;
 }
 
-bool log_peers::has_log(const identity& node) const {
-  return std::ranges::contains(near, node) || std::ranges::contains(holders, node) ||
-         std::ranges::contains(further, node);
-}
-
 bool log_peers::is_absent_automatic(const identity& node) const {
   const auto theirs = facts.find(node);
   return theirs != facts.end() && is_automatic(theirs->second.retention) && std::ranges::count(near, node) == 0;

@@ -260,8 +260,14 @@ void log_readers::stored(const std::vector<topic_log::appended>& entries) {
     r.has_changed = true;
     r.rests_until = 0;
   }
-  const auto bytes_max = context_.host.limits.held_event_bytes.size() / 4;
-  for (; !recent_.empty() && (first_recent_ < first_needed || recent_bytes_ > bytes_max); ++first_recent_) {
+  const auto is_too_long = [this, &limits = context_.host.limits] {
+    const bool has_too_many = recent_.size() > limits.kept_events.size();
+    const bool is_too_large = recent_bytes_ > limits.held_event_bytes.size() / 4;
+    if (has_too_many) limits.kept_events.note_reached();
+    if (is_too_large) limits.held_event_bytes.note_reached();
+    return has_too_many || is_too_large;
+  };
+  for (; !recent_.empty() && (is_too_long() || first_recent_ < first_needed); ++first_recent_) {
     recent_bytes_ -= recent_.front()->size();
     recent_.pop_front();
   }

@@ -160,12 +160,18 @@ void topics::impl::deliver(const instance& i, topic_event event, topics_effects&
 void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
   touched_.insert(i.topic);
   for (auto& effect : std::exchange(i.effects, {})) {
-    if (auto* parcel = std::get_if<topic_parcel>(&effect))
+    if (auto* parcel = std::get_if<topic_parcel>(&effect)) {
+      const auto& members = domains_.at(i.domain).members;
+      const auto sender = members.find(parcel->from);
+      const bool is_of_0_10 = sender != members.end() && sender->second.topics.contains(internal::log_mark()) &&
+                              !sender->second.topics.contains(internal::every_log_mark());
+      if (is_of_0_10 && !keepings_.contains({i.domain, i.topic})) parcel->from = {}; // it has no log to ask
       out.emplace_back(std::move(*parcel));
-    else if (auto* event = std::get_if<topic_event>(&effect))
+    } else if (auto* event = std::get_if<topic_event>(&effect)) {
       deliver(i, std::move(*event), out);
-    else
+    } else {
       i.spread->broadcast(std::get<live_broadcast>(effect).parcel, now, i.spread_effects);
+    }
   }
   for (auto& effect : i.spread_effects) {
     if (const auto* message = std::get_if<peer_message>(&effect)) {

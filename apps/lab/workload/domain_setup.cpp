@@ -91,7 +91,7 @@ std::optional<broken> unsettled(const run_state& w) {
   const auto views = domain_views(w);
   if (const auto what = w.domain->members.apart(views); !what.empty()) return broken{invariant::members_agree, what};
   const auto reached = w.world.reached_limits();
-  const bool have_overflowed = reached.contains("kept_events") || reached.contains("kept_event_bytes");
+  const bool have_overflowed = reached.contains("kept_event_bytes");
   for (const auto i : w.domain->nodes) {
     if (!w.nodes[i]->honest() || w.domain->members.is_expelled(i)) continue;
     if (const auto what = w.domain->events.missing(i, have_overflowed); !what.empty())

@@ -113,7 +113,7 @@ public:
 private:
   struct early_entry {
     entry_ptr entry;
-    identity from;
+    identity from; ///< empty if the sender has no log
     time_ms came_ms = 0;
   };
   /// A time in which this node was off or asleep, and may have missed a new replica or a longer retention.

@@ -49,8 +49,6 @@ struct log_peers {
   time_ms keeping_ms = 0;                        ///< when this node has last signed that it keeps the topic
   std::vector<identity> holders = {}, further = {};
 
-  bool has_log(const identity& node) const;
-
   /// Returns the retention of another replica whose receipts count. One without a disk counts only if none has a disk.
   std::optional<topic_retention> retention_of(const identity& node) const;
 

@@ -1,5 +1,5 @@
 // What releases up to 0.10 have stored about topics without a log. It moves into the logs, except for unread events,
-// which were stored without their signatures.
+// which were stored without their signatures. actors/migrations has the functions.
 #pragma once
 
 #include "hanse/actors/base/messages.hpp"
