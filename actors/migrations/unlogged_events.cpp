@@ -51,7 +51,7 @@ expected<unit> unlogged_events::restore_parcel(const record& row, const identity
 /// A row without a body only says that these events have existed.
 expected<unit> unlogged_events::restore_unread(const record& row, const identity& topic, std::uint64_t number,
                                                time_ms now) {
-  topic_delivery event{.topic = topic, .is_kept = true};
+  topic_delivery event{topic, {}, 0, 0, 0, true, {}, true};
   std::uint64_t first = 0;
   time_ms saved_ms = 0;
   bool has_body = false;

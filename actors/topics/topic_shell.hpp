@@ -5,8 +5,8 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
-#include "hanse/actors/topics/unlogged_events.hpp"
 #include "hanse/actors/subscription_limits.hpp"
+#include "hanse/actors/topics/unlogged_events.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"
 
 #include <caf/stateful_actor.hpp>
