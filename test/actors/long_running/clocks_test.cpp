@@ -138,8 +138,9 @@ TEST_CASE("the old events of an offline publisher arrive if no log had them when
   CHECK(t.heard == texts{"one", "two", "three", "new"});
 }
 
-TEST_CASE("a subscriber gets no gap for an event that is known to be older than its subscription") {
+TEST_CASE("an old event is new to a subscriber only if no log within its reach had the event") {
   lab_with_device t;
+  texts expected{"old", "new"};
   SUBCASE("the publisher's clock is corrected later") {
     t.restart_behind(hour_ms);
     t.say("old");
@@ -170,13 +171,14 @@ TEST_CASE("a subscriber gets no gap for an event that is known to be older than 
     t.w.crash("server");
     t.restart_cleanly("desk");
     t.resume_at("desk", cursor);
+    expected = {"new"};
   }
   t.w.run_for(5000);
   t.w.heal();
   t.w.run_for(90'000);
   t.say("new");
   t.w.run_for(5000);
-  CHECK(t.heard == texts{"new"});
+  CHECK(t.heard == expected);
 }
 
 TEST_CASE("a node gets what it has refused because its clock was behind") {

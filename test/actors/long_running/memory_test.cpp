@@ -62,7 +62,7 @@ struct bounded_lab : lab {
 
 } // namespace
 
-TEST_CASE_FIXTURE(bounded_lab, "subscribers that do not fetch lose events together, and a fast one loses none") {
+TEST_CASE_FIXTURE(bounded_lab, "subscribers that do not fetch get their events from the logs later") {
   std::vector<topic_subscription> idle;
   for (const auto& topic : topics) idle.push_back(open(topic));
   const auto fast = open(topics.back());
@@ -74,8 +74,7 @@ TEST_CASE_FIXTURE(bounded_lab, "subscribers that do not fetch lose events togeth
     }
   for (const auto token : idle) fetch_all(token, of_idle);
   CHECK(of_fast.events == events_each);
-  CHECK(of_idle.events * event_bytes <= memory_bytes / 8);
-  CHECK(of_idle.events + of_idle.missed == topic_count * events_each);
+  CHECK(of_idle.events == topic_count * events_each);
 }
 
 TEST_CASE_FIXTURE(bounded_lab, "an event that waits for several subscribers counts once") {
@@ -87,7 +86,7 @@ TEST_CASE_FIXTURE(bounded_lab, "an event that waits for several subscribers coun
   CHECK(got.events == tokens.size() * events_each);
 }
 
-TEST_CASE_FIXTURE(bounded_lab, "the mailbox of a stuck actor does not take all events") {
+TEST_CASE_FIXTURE(bounded_lab, "the events of a stuck actor wait in the log") {
   tally got;
   const auto engine = w["a"].spawn_engine<news_actor, slow_engine>({}, &got);
   REQUIRE(topics.front().subscribe(engine->handle, {.on_gap = [&got](std::uint64_t count) { got.missed += count; }}));
@@ -95,8 +94,8 @@ TEST_CASE_FIXTURE(bounded_lab, "the mailbox of a stuck actor does not take all e
   publish(topics.front(), topic_count * events_each);
   w.set_handling_time("a", engine->id, 1);
   w.run_for(5000);
-  CHECK(got.missed > 0);
-  CHECK(got.events + got.missed == topic_count * events_each);
+  CHECK(got.missed == 0);
+  CHECK(got.events == topic_count * events_each);
 }
 
 TEST_CASE_FIXTURE(bounded_lab, "a node does not read a log ahead for very many subscribers, and they lose nothing") {
@@ -129,7 +128,7 @@ TEST_CASE_FIXTURE(bounded_lab, "many topics together keep only their latest even
   CHECK(stored * event_bytes <= memory_bytes / 4 + memory_bytes / 64);
 }
 
-TEST_CASE_FIXTURE(bounded_lab, "a publisher that is cut off refuses new events before it drops those of other topics") {
+TEST_CASE_FIXTURE(bounded_lab, "a subscriber that is cut off stops no publisher, and gets the events later") {
   w.start("b");
   REQUIRE(w["b"].join(domain_at("a").ticket()));
   for (std::size_t i = 0; i < 3 * topic_count; ++i) {
@@ -140,15 +139,10 @@ TEST_CASE_FIXTURE(bounded_lab, "a publisher that is cut off refuses new events b
   heard.clear();
   w.cut_off("b");
   const std::string event(event_bytes, 'x');
-  std::size_t confirmed = 0;
-  expected<unit> last = ok();
-  while (confirmed < 8 * 3 * topic_count && (last = topic_at("a", std::to_string(confirmed / 8)).publish(event)))
-    ++confirmed;
-  CHECK(last.code() == errc::queue_full);
+  for (std::size_t i = 0; i < 8 * 3 * topic_count; ++i) REQUIRE(topic_at("a", std::to_string(i / 8)).publish(event));
   w.heal();
   w.run_for(120'000);
-  CHECK(heard.size() == confirmed);
-  CHECK(std::cmp_equal(std::ranges::count(heard, event), confirmed));
+  CHECK(heard == texts(8 * 3 * topic_count, event));
   CHECK(topics.front().publish(event));
 }
 

@@ -3,6 +3,7 @@
 // each subscriber must then have committed them once and in their publisher's order, without a gap.
 #include "generated/generator.hpp"
 
+#include <hanse/domains/history/internal/log_rows.hpp>
 #include <hanse/hanse.hpp>
 #include <hanse/lab/world/disk.hpp>
 
@@ -197,9 +198,13 @@ public:
     w.sleep(8 * day_ms);
     const auto is_empty = [this](const site& at) {
       auto& tables = w.disk_of(at.name).tables;
-      return tables["topic-log"].empty() && tables["topic-keeping"].empty();
+      const auto has_events = [](const auto& row) { // the numbers of the chains stay, for gaps
+        using namespace hanse::internal;
+        return row.first.size() > log_prefix_size && static_cast<char>(row.first[log_prefix_size]) == entry_row;
+      };
+      return std::ranges::none_of(tables["topic-log"], has_events) && tables["topic-keeping"].empty();
     };
-    await([&] { return std::ranges::all_of(sites, is_empty); }, "a topic without subscribers leaves no log");
+    await([&] { return std::ranges::all_of(sites, is_empty); }, "a topic without subscribers leaves no events");
   }
 
   hanse::test::world& w;
