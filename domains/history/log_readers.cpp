@@ -125,9 +125,6 @@ void log_readers::take(const identity& from, log_start_answer answer, time_ms no
   found->second.has_changed = true;
   if (s->answered.insert(from).second) s->progress_ms = now;
   if (!answer.is_known) return;
-  // The sender has stored its own events by its own clock, which may have been wrong since an early beginning.
-  if (now > s->began_ms + 2 * first_answer_wait_ms)
-    std::erase_if(answer.start.marks, [&from](const auto& mark) { return mark.first.publisher == from; });
   s->has_replica_answered = context_.peers.replicas.contains(from);
   const auto is_lacked = [this](const auto& mark) { return mark.second > log_->tops().mark_of(mark.first); };
   if (std::ranges::any_of(answer.start.marks, is_lacked)) leaders_.insert(from);
