@@ -17,7 +17,7 @@ void topics::report_fork(const identity& topic, const fork_proof& proof, topics_
     impl_->take_fork(*i->second, proof, out);
 }
 
-/// Precondition: the proof is verified.
+/// Precondition: the signatures in `proof` are verified.
 void topics::impl::take_fork(instance& i, const fork_proof& proof, topics_effects& out) {
   const auto event = forked_event(proof);
   if (!event || event->topic != i.topic || !may_publish(i.topic, event->chain.publisher)) return;

@@ -298,7 +298,7 @@ TEST_CASE_FIXTURE(topic_fixture, "a body that is too large for an event comes fr
     CHECK(log->texts == all);
   }
   CHECK(a->blocks->report()->domains.at(0).usage.blocks == 0);
-  // A later subscriber gets them, too.
+  // A later subscriber also gets the large events.
   auto late = std::make_shared<event_log>();
   REQUIRE(log_events(*b, topic, late, 100));
   CHECK(eventually([&] { return late->size() == all.size(); }));

@@ -131,7 +131,7 @@ public:
   std::vector<chain_key> unsafe_chains(std::size_t count_max) const;
   std::uint64_t unsafe_own_events() const;
 
-  /// Returns the ranges beyond `from` that are safe elsewhere, if they hold more than `events_min` events.
+  /// Returns the ranges beyond `from` that a tail may skip, if the ranges hold more than `events_min` events.
   std::vector<log_obstacle> skippable(const topic_cursor& from, std::uint64_t events_min) const;
 
   // --- retention ---
