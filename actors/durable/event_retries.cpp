@@ -65,7 +65,7 @@ expected<std::uint64_t> run_events_again(const node_core& core, const identity& 
     if (seen->waiting != waiting_before) deadline = now + retried_turn_wait_ms;
     if (now >= deadline)
       return error{errc::timed_out, "the engine does not get on with the events, which stay recorded; see whether its "
-                                    "program runs and its quota has room, and retry again"};
+                                    "program runs and its quota is not full, and retry again"};
     (void)core.changes->wait(*core.services, retried_poll_ms, [] { return false; });
   }
 }

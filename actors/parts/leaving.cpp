@@ -172,7 +172,7 @@ error refusal_to_leave(const left_behind& left) {
   const auto says =
       !left.events.empty()
           ? left.events.front() + "; start the nodes that are away, or run `hanse topic keep` at another member"
-          : left.files.front() + "; start a member that has a lasting disk and room for them, or run "
+          : left.files.front() + "; start a member that has a lasting disk and space for them, or run "
                                  "`hanse get CAPABILITY --keep --from THIS_NODE` at another member";
   return {errc::permission_denied, says + ". Leaving by force (`--force`) takes that data away from the domain"};
 }

@@ -70,7 +70,7 @@ expected<unit> check_room_to_migrate(const std::string& file, std::uint64_t byte
   if (room >= needed) return ok();
   return error{errc::io_error, "its migration needs " + std::to_string(((needed + held) >> 20) + 1) +
                                    " MiB of free space, and the disk has " + std::to_string((room + held) >> 20) +
-                                   " MiB. The data is unchanged; make room, or run the earlier release"};
+                                   " MiB. The data is unchanged; free space, or run the earlier release"};
 }
 
 } // namespace

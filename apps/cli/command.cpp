@@ -55,8 +55,8 @@ std::string_view advice_for_command(const error& e, const CLI::App& program) {
 std::string_view advice_for(const error& e, const CLI::App& program) {
   // Only their text identifies failures of the operating system and SQLite.
   constexpr std::pair<std::string_view, std::string_view> by_text[] = {
-      {"disk is full", "Make room on that disk (df -h); nothing that was confirmed is lost."},
-      {"No space left", "Make room on that disk (df -h); nothing that was confirmed is lost."},
+      {"disk is full", "Free space on that disk (df -h); nothing that was confirmed is lost."},
+      {"No space left", "Free space on that disk (df -h); nothing that was confirmed is lost."},
       {"not a database", "The file is damaged: put a backup back, or begin with an empty data_dir."},
       {"has a damaged row", "See docs/guide/backups.md."},
       {"database is locked", "Stop the other node first: hanse node stop."},

@@ -243,8 +243,8 @@ void send_and_print(command_context& c, const send_options& o) {
   c.print(*sent, [&] {
     if (sent->plain) c.out << sent->plain->dump() << '\n';
     (sent->plain ? c.err : c.out) // so that a script reads the reply alone
-        << (sent->acknowledged ? "acknowledged " : "sent ") << printable(sent->id) << ", trace "
-        << to_string(sent->trace) << '\n';
+        << (sent->acknowledged ? "confirmed " : "sent ") << printable(sent->id) << ", trace " << to_string(sent->trace)
+        << '\n';
   });
 }
 

@@ -103,8 +103,8 @@ expected<memory_share::hold> socket_memory::await_turn() {
 expected<unit> socket_memory::admit_reply(std::size_t size) {
   if (size <= small_message_bytes || !in_transit.is_full()) return ok();
   if (const auto waiting = take(size); waiting && in_transit.await_capacity()) return ok();
-  return error{errc::in_doubt, "the request has run, but the node has no memory for its reply; make fewer large "
-                               "requests at once, read their replies sooner, or raise limits.memory_bytes"};
+  return error{errc::in_doubt, "the request has run, but the node has no memory for its answer; make fewer large "
+                               "requests at once, read their answers sooner, or raise limits.memory_bytes"};
 }
 
 } // namespace hanse::app

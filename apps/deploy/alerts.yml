@@ -17,7 +17,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.node }} will be full within four hours"
-          description: "Make room on that disk: a node stops when it is full."
+          description: "Free space on that disk: a node stops when it is full."
       - alert: HanseNodeDown
         expr: up{job="hanse"} == 0
         for: 10s

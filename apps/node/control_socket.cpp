@@ -21,8 +21,8 @@ expected<unit> open_control_socket(node& n, control_options options) {
   config.listen = n.settings().listen;
   config.limits = n.settings().limits;
   if (config.data_dir.empty())
-    return error{errc::bad_config, "a node needs a folder for its sockets and the keys of its clients' engines; give "
-                                   "it a data_dir"};
+    return error{errc::bad_config, "a node needs a directory for its sockets and the keys of its clients' engines; "
+                                   "give it a data_dir"};
   config.data_dir = std::filesystem::absolute(config.data_dir); // clients run in other directories
   config.control = {.socket = options.socket.empty() ? config.data_path() / "control.sock" : absolute(options.socket),
                     .operators = std::move(options.operators),

@@ -120,14 +120,14 @@ expected<unit> verify(const identity& signer, const digest& message_hash, const 
   if (signer.kind() == identity_kind::composite) {
     if (const auto* parts = std::get_if<composite_signature>(&sig.value))
       return verify_composite(signer, message_hash, *parts);
-    return error{errc::bad_type, "a composite identity needs a composite signature"};
+    return error{errc::bad_type, "a group's identity needs a group signature"};
   }
   if (const auto* single = std::get_if<signature_bytes>(&sig.value)) {
     if (!verify_single(signer, message_hash, *single)) return errc::bad_signature;
     return ok();
   }
   if (const auto* proof = std::get_if<batch_proof>(&sig.value)) return verify_proof(signer, message_hash, *proof);
-  return error{errc::bad_type, "a composite signature needs a composite identity"};
+  return error{errc::bad_type, "a group signature needs a group's identity"};
 }
 
 } // namespace hanse

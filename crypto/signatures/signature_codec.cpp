@@ -68,7 +68,7 @@ expected<message_signature> decode_batch(internal::reader& in) {
 
 expected<std::uint32_t> take_count(internal::reader& in) {
   HANSE_TRY(const auto count, in.take_number<1>());
-  if (count < 1) return error{errc::bad_value, "a composite signature without parts"};
+  if (count < 1) return error{errc::bad_value, "a group signature without parts"};
   if (count > composite_leaves_max) return errc::too_long;
   return count;
 }

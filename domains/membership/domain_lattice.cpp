@@ -411,7 +411,7 @@ expected<unit> domain_lattice::append(const map_op& op, time_ms now, membership_
       map_.level_of(lace_.self()) > level_introducer && map_.is_share_used(lace_.graph(), lace_.own_tip()))
     return error{errc::table_full, "this node has written its share of " + std::to_string(map_share_bytes >> 20) +
                                        " MiB or " + std::to_string(map_share_bytes / map_op_bytes_min) +
-                                       " operations; the owner makes room by `hanse domain " +
+                                       " operations; the owner frees capacity by `hanse domain " +
                                        (map_.has_entries() ? "checkpoint`" : "upgrade` or `hanse domain checkpoint`")};
   return id.error();
 }

@@ -91,7 +91,7 @@ bytes domain_lattice::holdings() const {
 expected<std::vector<bytes>> domain_lattice::news_for(byte_view theirs) const {
   if (!map_.has_entries())
     return error{errc::unsupported_protocol,
-                 "the domain has the old form; its owner runs `hanse domain upgrade` first"};
+                 "the domain still uses blocklace/1; its owner runs `hanse domain upgrade` first"};
   held_state held;
   if (!theirs.empty()) {
     msgpack_reader in{theirs, holdings_size_max};
@@ -110,7 +110,7 @@ expected<std::vector<bytes>> domain_lattice::news_for(byte_view theirs) const {
     if (lace_.graph()[b].bare)
       return error{
           errc::unsupported_protocol,
-          "a checkpoint has dropped blocks of the old form that the other site lacks; the sites must meet online once"};
+          "a checkpoint has dropped blocks of blocklace/1 that the other site lacks; the sites must meet online once"};
     blocks.add(lace_.graph()[b].wire.view());
   }
   blocks.finish();

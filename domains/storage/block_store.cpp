@@ -70,7 +70,7 @@ expected<unit> block_store::check_disk(std::size_t size) {
     if (free < config_.reserve_bytes + written_bytes_ + between_looks)
       return error{errc::table_full, "the disk is full: content must leave " +
                                          std::to_string(config_.reserve_bytes >> 20) +
-                                         " MiB for the node's other data; make room on it, or remove content"};
+                                         " MiB for the node's other data; free space on it, or remove content"};
     unchecked_bytes_ = between_looks;
   }
   unchecked_bytes_ -= size;

@@ -125,7 +125,7 @@ bool reliable_sender::take_ack(out_stream& s, const unicast_ack& ack, time_ms no
     progress |= settled;
     // A late copy may have met a destination that has handled and forgotten the first one.
     if (failed && error_of->code == errc::expired && m.transmissions > 1 && now >= m.expires_ms)
-      finish(s, m, out_state::settled, {errc::timed_out, "not acknowledged"}, out);
+      finish(s, m, out_state::settled, {errc::timed_out, "not confirmed"}, out);
     else if (settled)
       settle(s, seq, failed ? error_of->code : errc::none, out);
     else // no longer held: the destination crashed, or the ack is old; at worst it is sent once too often
@@ -279,7 +279,7 @@ void reliable_sender::expire(out_stream& s, time_ms now, unicast_effects& out) {
   for (auto& m : s.messages) {
     if (!m.live()) continue;
     if (const auto deadline = deadline_of(s, m, now); deadline <= now) {
-      const auto* detail = m.state == out_state::queued ? "never sent" : "not acknowledged";
+      const auto* detail = m.state == out_state::queued ? "never sent" : "not confirmed";
       finish(s, m, out_state::abandoned, error{errc::timed_out, detail}, out);
       std::get<unicast_failed>(out.back()).is_early = now < m.expires_ms;
       any = true;

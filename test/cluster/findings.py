@@ -87,7 +87,7 @@ class Findings(Case):
         for name in set(NODES) - {self.hub}:
             self.on(name, "add", self.nodes[self.hub].ready["ticket"])
         self.on(self.full, "add", self.nodes[self.skewed].ready["ticket"])  # one of its two peers is wrong
-        self.faults = {(self.full, "disk", ""): ("MiB free in", "Make room on that disk"),
+        self.faults = {(self.full, "disk", ""): ("MiB free in", "Free space on that disk"),
                        (self.skewed, "clock", ""): ("the clocks of 2 peers are", "set its clock by NTP")}
 
     def run_program(self, node, role, name):

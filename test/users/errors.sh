@@ -97,7 +97,7 @@ mkdir full
 if mount -t tmpfs -o size=64k tmpfs full 2>/dev/null; then
   dd if=/dev/zero of=full/ballast bs=1k count=64 2>/dev/null || true
   config c <<<"{\"name\": \"c\", \"key_file\": \"node.key\", \"data_dir\": \"$work/full/data\"}"
-  mistake 'database or disk is full' 'Make room on that disk' -- "$hanse" node run c/config.json
+  mistake 'database or disk is full' 'Free space on that disk' -- "$hanse" node run c/config.json
   umount full
 else
   echo "not tried, as it takes root: the disk is full"

@@ -127,7 +127,7 @@ std::string describe_get(const content_get_request::progress& p) {
 
 std::string_view advice_for_refusal(const std::string& refusal) {
   if (refusal.find("table_full") != std::string::npos)
-    return "A member's quota is full. Make room there, or take this content back with hanse remove.";
+    return "A member's quota is full. Free space there, or take this content back with hanse remove.";
   if (refusal.find("untrusted") != std::string::npos)
     return "The operator of the node that refuses can raise its trust with hanse trust. Then put it again.";
   return "See who is online: hanse domain members DOMAIN. Put it again when more members are online.";

@@ -151,7 +151,7 @@ void add_owner_commands(CLI::App& domain, command_context& context) {
       ->capture_default_str()
       ->check(CLI::Range(0, 64));
   auto [upgrading, u] = add_command(domain, context, "upgrade",
-                                    "Give a domain the new form, whose cost does not grow with its writes", upgrade,
+                                    "Move a domain to blocklace/2, whose cost does not grow with its writes", upgrade,
                                     "All values stay.\n\n"
                                     "Example:\n  hanse domain upgrade lab --key lab.key --out lab-2.json");
   add_owner_options(upgrading, u);

@@ -538,7 +538,7 @@ struct domain_import_request {
 
 struct domain_upgrade_request {
   static constexpr request_info info{"domain_upgrade", audience::hanse,
-                                     "Returns the domain's ticket, from which its owner makes the new form."};
+                                     "Returns the domain's ticket, from which its owner moves it to `blocklace/2`."};
   std::string domain = {};
   bool sign = false;
 

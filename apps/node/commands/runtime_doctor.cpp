@@ -92,7 +92,7 @@ node_finding examine_disk(const node_config& config) {
   const auto space = fs::space(config.data_dir, failed);
   auto found = finding("disk", !failed && space.available >= disk_free_min,
                        failed ? failed.message() : size_text(space.available) + " free in " + config.data_dir,
-                       "Make room on that disk: a node stops when it is full.");
+                       "Free space on that disk: a node stops when it is full.");
   return failed ? found : with_gauge(std::move(found), "hanse_disk_free_bytes", space.available);
 }
 
@@ -234,7 +234,7 @@ void examine_log(node_findings& findings) {
   if (lost.lines == 0) return;
   const auto says = std::to_string(lost.lines) + " lines were lost" + (lost.cause.empty() ? "" : ": " + lost.cause);
   findings.push_back(with_gauge(
-      finding("log", lost.cause.empty(), says, "Let its reader go on, or make room on the disk of its file."),
+      finding("log", lost.cause.empty(), says, "Let its reader go on, or free space on the disk of its file."),
       "hanse_lost_log_lines", lost.lines));
 }
 
@@ -561,7 +561,7 @@ void report_unreplicated_puts(const node_parts& n, const block_domain_report& d,
   if (named.empty()) return;
   findings.push_back(as_note(finding(
       "last_copy", false, "puts of this node have no replica, among them those whose capabilities contain " + named,
-      "Start a member that has a lasting disk and room, and this node copies them there. If a put has asked for no "
+      "Start a member that has a lasting disk and space, and this node copies them there. If a put has asked for no "
       "replica, put the file again, or run `hanse get CAPABILITY --keep --from THIS_NODE` at another member.",
       to_short_string(d.domain))));
 }
@@ -615,7 +615,7 @@ void report_held_events(const topic_report& r, node_findings& findings) {
   if (r.forced_drops == 0) return;
   const auto dropped =
       with_gauge(finding("dropped_events", false,
-                         "since its start, this node has run out of room for " + std::to_string(r.forced_drops) +
+                         "since its start, this node has run out of space for " + std::to_string(r.forced_drops) +
                              " events of " + name + " that a log replica had not confirmed",
                          advice, name),
                  "hanse_topic_dropped_events", r.forced_drops);

@@ -74,7 +74,7 @@ expected<unit> hand_over(const node_parts& n, const node_life& life, const engin
     const auto wait_ms = life.is_ending() || rest < 0 ? 0 : static_cast<std::uint32_t>(rest);
     HANSE_TRY(const auto left, operate::left_behind_in(*n.node, domain.domain, wait_ms));
     add(left.events, "Start the nodes that are away, or run `hanse topic keep` at another member.");
-    add(left.files, "Start a member that has a lasting disk and room, or run `hanse get CAPABILITY --keep --from "
+    add(left.files, "Start a member that has a lasting disk and space, or run `hanse get CAPABILITY --keep --from "
                     "THIS_NODE` at another member.");
   }
   if (says.empty()) return ok();

@@ -61,7 +61,7 @@ control_result ask_remote(const node_parts& n, const node_life& life, control_re
   p.message.kind = message_kind::ask;
   HANSE_TRY(const auto a, wait_for(*n.node, life, std::move(p), timeout));
   HANSE_TRY(const auto line, decode_body<std::string>(a.body.view()));
-  auto result = decode_reply(std::get<0>(line)).value_or(error{errc::schema_mismatch, "the node's answer is no reply"});
+  auto result = decode_reply(std::get<0>(line)).value_or(error{errc::schema_mismatch, "the node's answer is garbled"});
   if (result) return result;
   if (const auto reply = parse_json(std::get<0>(line)); reply && reply->contains("progress"))
     if (const auto& progress = reply->at("progress"); progress.is_object()) r.progress(progress);

@@ -59,7 +59,7 @@ def read_as(kind: Kind, value: Any, memo: kinds.Memo | None = None) -> Any:
     try:
         return kind.read(value, {} if memo is None else memo)
     except RecursionError:
-        raise ValueError("the value has more levels than Python's stack has room for; raise the limit with "
+        raise ValueError("the value has more levels than Python's stack can hold; raise the limit with "
                          "sys.setrecursionlimit()") from None
 
 

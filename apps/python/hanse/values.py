@@ -135,7 +135,7 @@ def pack_results(values: Sequence[Any], size_max: int = MESSAGE_BYTES_MAX) -> by
     except UnicodeEncodeError as e:
         raise _no_text(e) from None
     except RecursionError:
-        raise BadValue("too_deep", "the value has more levels than Python's stack has room for; raise the limit with "
+        raise BadValue("too_deep", "the value has more levels than Python's stack can hold; raise the limit with "
                                    "sys.setrecursionlimit()") from None
     if len(body) > size_max:
         limit = f"{size_max >> 10} KiB" if size_max % (1 << 20) else f"{size_max >> 20} MiB"

@@ -13,6 +13,6 @@ publish() { for _ in $(seq "$1"); do printf '["%0200000d"]\n' 0; done | on lapto
 
 publish 1
 until_says 'holds events of news beyond its retention' on laptop node doctor
-[[ $(on laptop node doctor 2>&1) != *"run out of room"* ]] || fail "nothing was dropped yet"
+[[ $(on laptop node doctor 2>&1) != *"run out of space"* ]] || fail "nothing was dropped yet"
 publish 70
 until_says 'hanse_topic_dropped_events' on laptop --json node doctor
