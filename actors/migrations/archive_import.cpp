@@ -2,7 +2,6 @@
 #include "hanse/actors/topics/archive_import.hpp"
 
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/history/event_content.hpp"
 
 namespace hanse {
@@ -38,7 +37,7 @@ void topic_shell::archive_import::restore(const std::vector<record>& records) {
 void topic_shell::archive_import::import(const identity& topic) {
   const auto a = own_.find(topic);
   if (a == own_.end()) return;
-  shell_.logs_->touch(topic)->set_import_stage(a->second.is_second_pass ? internal::import_stage::remote
+  shell_.logs().touch(topic)->set_import_stage(a->second.is_second_pass ? internal::import_stage::remote
                                                                         : internal::import_stage::local);
   if (!std::exchange(a->second.is_importing, true)) await_blocks(topic);
 }
@@ -48,7 +47,7 @@ void topic_shell::archive_import::await_blocks(const identity& topic) {
   compat::request(shell_.self_, shell_.blocks_, caf::infinite, list_atom_v)
       .then(
           [this, topic](const block_report& report) {
-            const auto* log = shell_.logs_->find(topic);
+            const auto* log = shell_.logs_.find(topic);
             const auto is_known = [log](const block_domain_report& d) {
               return d.domain == log->log().label().domain && (!d.protocol.empty() || d.why.code != errc::none);
             };
@@ -61,7 +60,7 @@ void topic_shell::archive_import::await_blocks(const identity& topic) {
 /// Calls `then` with the content, or with no bytes if it is missing. The topic waits for the first pass, so that one
 /// searches only this node's blocks. So does the second, once the content of a source has not come within `wait_ms`.
 void topic_shell::archive_import::load(const identity& topic, wanted_content wanted) {
-  const auto domain = shell_.logs_->find(topic)->log().label().domain;
+  const auto domain = shell_.logs_.find(topic)->log().label().domain;
   if (const auto& a = own_.at(topic); !a.is_second_pass || a.silent_sources.contains(wanted.source)) wanted.wait_ms = 0;
   shell_.ask_for_secret(domain, [this, topic, domain, wanted](const expected<unit>&) {
     compat::request(shell_.self_, shell_.blocks_, caf::infinite, find_atom_v,
@@ -89,7 +88,7 @@ void topic_shell::archive_import::end_load(const identity& topic, const wanted_c
     shell_.self_->run_delayed(50 * import_pause, [this, topic] { import_more(topic); });
     return;
   }
-  if (const auto archive = own_.find(topic); archive != own_.end() && shell_.logs_->find(topic)) {
+  if (const auto archive = own_.find(topic); archive != own_.end() && shell_.logs_.find(topic)) {
     if (why.code != errc::none) {
       archive->second.lacks_content = true;
       if (archive->second.is_second_pass) warn_of_loss(*shell_.core_->services, topic, why);
@@ -131,7 +130,7 @@ void topic_shell::archive_import::read_segment(const identity& topic, own_archiv
 expected<internal::entry_ptr> topic_shell::archive_import::make_entry(const identity& topic, const imported_run& run,
                                                                       const shared_bytes& body) const {
   if (body.empty()) return internal::open_entry(topic, run.range, run.parcel, {});
-  for (const auto& secret : shell_.settings_[shell_.logs_->find(topic)->log().label().domain].secrets) {
+  for (const auto& secret : shell_.settings_[shell_.logs_.find(topic)->log().label().domain].secrets) {
     HANSE_TRY(auto entry, internal::open_entry(topic, run.range, run.parcel, {body, secret}));
     if (internal::verify_large_body(*entry)) return entry;
   }
@@ -140,7 +139,7 @@ expected<internal::entry_ptr> topic_shell::archive_import::make_entry(const iden
 }
 
 void topic_shell::archive_import::import_run(const identity& topic, const imported_run& run, const shared_bytes& body) {
-  auto& log = *shell_.logs_->touch(topic);
+  auto& log = *shell_.logs().touch(topic);
   const auto& [chain, first, last] = run.range;
   const auto entry = make_entry(topic, run, body);
   if (entry) return log.import(*entry, shell_.now());
@@ -154,7 +153,7 @@ void topic_shell::archive_import::import_more(const identity& topic) {
   const auto found = own_.find(topic);
   if (found == own_.end()) return;
   auto& a = found->second;
-  auto* log = shell_.logs_->touch(topic);
+  auto* log = shell_.logs().touch(topic);
   a.is_importing = log != nullptr;
   if (!log) return;
   for (; !a.runs.empty(); a.runs.pop_front()) {
@@ -179,7 +178,7 @@ void topic_shell::archive_import::import_more(const identity& topic) {
     shell_.core_->services->log(
         log_level::info, "archive_imported",
         {{"topic", to_short_string(topic)}, {"events", std::to_string(log->log().totals().events)}});
-    shell_.logs_->after_commit(topic, [this, topic] { forget(topic); });
+    shell_.logs().after_commit(topic, [this, topic] { forget(topic); });
   } else if (!a.runs.empty()) {
     const auto& run = a.runs.front();
     const auto& publisher = run.range.chain.publisher;

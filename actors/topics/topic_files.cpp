@@ -1,6 +1,6 @@
 // What the topics give to a sync file, and take from one. See domain_news.hpp.
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/topics/topic_logs.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -23,7 +23,7 @@ expected<unit> topic_shell::take_statements(const identity& author, const std::v
 /// Without a cursor, it returns the cursor at the log's end, and then those before and after its holes, if it has any.
 /// A second cursor, after a space, says where the events end.
 expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, const std::string& cursor) {
-  HANSE_TRY(const auto* log, logs_->touch_opened(topic));
+  HANSE_TRY(const auto* log, logs().touch_opened(topic, now()));
   if (cursor.empty()) {
     std::vector<bytes> held{to_bytes(to_string(log->log().tops()))};
     topic_cursor before{topic}, after{topic};
@@ -48,7 +48,7 @@ expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, co
 caf::result<std::vector<bytes>> topic_shell::take_events(const identity& topic, const identity& author,
                                                          const std::vector<bytes>& items) {
   if (machine().is_removed(topic)) return std::vector<bytes>{internal::encode_array(0U, 0U, 0U)};
-  const auto log = logs_->touch_opened(topic);
+  const auto log = logs().touch_opened(topic, now());
   const auto count = log ? (*log)->take_from_file(author, items, now()) : log.error();
   if (!count) return to_caf(count.error());
   auto promise = self_->make_response_promise<std::vector<bytes>>();
@@ -69,9 +69,10 @@ expected<unit> topic_shell::take_holdings(const identity& author, const std::str
     }
     const auto& [tops, before, after] = cursors;
     if (machine().is_removed(tops.topic)) continue;
-    logs_->note_sync_file(tops.topic);
-    if (const auto log = logs_->touch_opened(tops.topic)) (*log)->take_holdings(author, tops, before, after);
+    logs().note_sync_file(tops.topic, now());
+    if (const auto log = logs().touch_opened(tops.topic, now())) (*log)->take_holdings(author, tops, before, after);
   }
+  perform(logs_.take_effects());
   return ok();
 }
 

@@ -2,7 +2,7 @@
 // with its key from the router. Others publish in the name of their node. See topic_shell.hpp.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/engine/body.hpp"
-#include "hanse/actors/topics/topic_logs.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/domains/history/event_content.hpp"
 
 #include <algorithm>
@@ -122,7 +122,7 @@ void topic_shell::publishing::publish_in_log(const publisher_key& key, const ide
     if (const auto capability = internal::capability_of(logged.large, eris_block_size::large))
       logged.body = shared_bytes{encode_event_content(*capability)};
   }
-  const auto log = shell_.logs_->touch_opened(topic);
+  const auto log = shell_.logs().touch_opened(topic, shell_.now());
   if (const auto queued = log ? (*log)->publish(signer, logged) : log.error(); !queued) finish(p, queued);
 }
 
@@ -210,7 +210,7 @@ expected<unit> topic_shell::publishing::add_publisher(const publisher_key& key, 
     publishers_.erase(key);
     return done;
   }
-  shell_.logs_->review_later(key.first);
+  shell_.logs().review_later(key.first);
   publishers_.insert_or_assign(key, local_publisher{std::move(signer), shell_.now()});
   return ok();
 }

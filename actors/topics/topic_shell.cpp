@@ -7,8 +7,6 @@
 #include "hanse/actors/domains/internal/member_domains.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/actors/topics/archive_import.hpp"
-#include "hanse/actors/topics/automatic_logs.hpp"
-#include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/topic_view.hpp"
 
 namespace hanse {
@@ -22,8 +20,8 @@ const protocol_id topics_protocol{std::string{topics_protocol_name}, 1, 0};
 topic_shell::topic_shell(pointer self, std::shared_ptr<node_core> core, domain_actor domains, block_actor blocks,
                          std::shared_ptr<topic_machine> machine, topic_memory memory)
     : self_(self), core_(std::move(core)), domains_(std::move(domains)), blocks_(std::move(blocks)),
-      machine_(std::move(machine)), memory_(std::move(memory)), logs_(std::make_unique<logs>(*this)),
-      archives_(std::make_unique<archive_import>(*this)), automatic_logs_(std::make_unique<automatic_logs>(*this)) {
+      machine_(std::move(machine)), memory_(std::move(memory)), logs_(host_of_logs()),
+      archives_(std::make_unique<archive_import>(*this)) {
   compat::ignore_stray_errors(self_);
   internal::supervise(core_->services, self_, "the topics");
 }
@@ -82,10 +80,10 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         return fetch(token, count, wait_ms);
       },
       [this](keep_topic_atom, const identity& topic, bool wanted, bool force) {
-        return once_stored(logs_->keep(topic, wanted, {}, force));
+        return keep(topic, wanted, {}, force);
       },
       [this](keep_topic_atom, const identity& topic, std::uint64_t age_ms, std::uint64_t size_bytes) {
-        return once_stored(logs_->keep(topic, true, topic_retention{age_ms, size_bytes}));
+        return keep(topic, true, topic_retention{age_ms, size_bytes}, false);
       },
       [this](list_atom) { return reports(machine().all_topics()); },
       [this](list_atom, const identity& topic) { return reports({topic}); },
@@ -139,7 +137,7 @@ void topic_shell::start() {
     if (auto done = machine().add_advert(wire, now(), out); !done) refuse("topic_not_restored", {}, done.error());
   for (const auto& r : std::exchange(memory_.rulings, {}))
     if (auto done = machine().restore_ruling(r.value); !done) refuse("topic_not_restored", {}, done.error());
-  if (!memory_.keepings.empty()) automatic_logs_->sweep_later();
+  if (!memory_.keepings.empty()) logs().automatic().sweep_later(now());
   for (const auto& r : std::exchange(memory_.keepings, {}))
     if (auto done = machine().restore_keeping(r.value); !done) refuse("topic_not_restored", {}, done.error());
   for (auto& r : std::exchange(memory_.replicas, {}))
@@ -148,7 +146,7 @@ void topic_shell::start() {
       if (done.code() == errc::clock_skew) write(topic_replica_table, std::move(r.key), {});
     }
   archives_->restore(std::exchange(memory_.archives, {}));
-  logs_->restore(std::exchange(memory_.kept, {}));
+  restore_logs(std::exchange(memory_.kept, {}));
   for (const auto& row : std::exchange(memory_.unlogged, {}))
     if (const auto done = unlogged_.restore(row, core_->services->self, core_->services->expiry_ms()); !done)
       refuse("topic_not_restored", {}, done.error());
@@ -160,6 +158,7 @@ void topic_shell::start() {
   });
   memory_.adverts.clear();
   perform(std::move(out));
+  perform(logs_.take_effects());
   domains_changed();
 }
 
@@ -193,18 +192,18 @@ void topic_shell::perform(topics_effects effects) {
     } else if (auto* d = std::get_if<topic_deliver>(&effect)) {
       deliver(std::move(*d));
     } else if (const auto* p = std::get_if<topic_parcel>(&effect)) {
-      if (auto* log = logs_->touch(p->topic)) log->offer(*p, now());
+      if (auto* log = logs().touch(p->topic)) log->offer(*p, now());
     } else if (auto* l = std::get_if<topic_log_body>(&effect)) {
-      logs_->receive(std::move(*l));
+      logs().receive(std::move(*l), now());
     } else if (const auto* v = std::get_if<topic_review>(&effect)) {
       if (v->record) write(topic_replica_table, statement_key(v->record->value), v->record->wire);
-      logs_->review_later(v->topic);
+      logs().review_later(v->topic);
     } else if (const auto* e = std::get_if<topic_kept>(&effect)) {
       take_keeping(e->keeping);
     } else if (auto* k = std::get_if<topic_known>(&effect)) {
       known(k->advert);
       core_->changes->raise();
-      logs_->review_later(k->advert.value.topic);
+      logs().review_later(k->advert.value.topic);
       write(topic_advert_table, to_bytes(k->advert.value.topic.wire()), k->advert.wire);
     } else if (auto* r = std::get_if<topic_ruled>(&effect)) {
       take_ruling(std::move(*r));
@@ -237,11 +236,12 @@ void topic_shell::finish_burst() {
 
 void topic_shell::flush() {
   flush_sent_ = false;
-  automatic_logs_->flush();
   publishing_.release_early();
   run([this](auto& out) { machine().flush(now(), out); });
-  logs_->flush();
+  logs_.flush(now());
+  perform(logs_.take_effects());
   read_logs();
+  if (logs_.has_work()) finish_burst();
   publishing_.keep_spare_places();
   for (auto& [domain, roster] : machine().take_rosters())
     if (carrier_of(domain) == domain)
@@ -258,8 +258,8 @@ void topic_shell::tick() {
 }
 
 void topic_shell::schedule() {
-  const auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer(),
-                              logs_->next_timer(), automatic_logs_->next_timer(), idle_check_ms_});
+  const auto next = std::min(
+      {machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer(), logs_.next_timer(), idle_check_ms_});
   timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
              [this] { tick(); });
 }
@@ -272,14 +272,14 @@ void topic_shell::stop() {
 }
 
 void topic_shell::hand_over(time_ms until) {
-  const bool awaits_receipt = logs_->hand_over();
+  const bool awaits_receipt = logs_.hand_over(now());
   flush();
   std::uint64_t events = publishing_.waiting();
-  if ((events > 0 || awaits_receipt || !logs_->are_committed()) && now() < until) {
+  if ((events > 0 || awaits_receipt || !logs_.are_committed()) && now() < until) {
     self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
     return;
   }
-  events += logs_->events_only_in_memory();
+  events += logs_.events_only_in_memory();
   if (events > 0)
     core_->services->log(log_level::warning, "events_not_handed_over",
                          {{"events", std::to_string(events)}, {"reason", "no other node has confirmed them"}});
@@ -406,7 +406,7 @@ void topic_shell::forget(const topic_advert& advert) {
   compat::anon_send(core_->router, claim_atom_v, topic, std::string{}, caf::strong_actor_ptr{});
   write({{std::string{topic_advert_table}, to_bytes(topic.wire()), {}},
          {std::string{topic_ruling_table}, ruling_key(advert), {}}});
-  logs_->erase_later(topic);
+  logs().erase_later(topic);
   notes_.erase(topic);
 }
 
@@ -457,7 +457,7 @@ void topic_shell::take_ruling(topic_ruled ruled) {
   const auto& r = ruled.ruling;
   write(topic_ruling_table, ruling_key(r), std::move(ruled.stored));
   core_->changes->raise();
-  logs_->review_later(r.topic);
+  logs().review_later(r.topic);
   if (r.verdict != topic_verdict::removed) return;
   core_->services->log(log_level::warning, "topic_removed",
                        {{"topic", to_short_string(r.topic)}, {"by", to_short_string(r.by)}});
@@ -467,8 +467,8 @@ void topic_shell::take_keeping(const signed_topic_keeping& keeping) {
   const auto& k = keeping.value;
   write(topic_keeping_table, statement_key(k), keeping.wire);
   core_->changes->raise();
-  logs_->review_later(k.topic);
-  if (!k.keeps) automatic_logs_->sweep_later();
+  logs().review_later(k.topic);
+  if (!k.keeps) logs().automatic().sweep_later(now());
 }
 
 void topic_shell::erase_keeping(const topic_keeping& keeping) {
@@ -490,11 +490,8 @@ std::vector<topic_report> topic_shell::reports(const std::vector<identity>& topi
     if (const auto n = notes_.find(topic); n != notes_.end()) {
       r.forked.assign(n->second.forked.begin(), n->second.forked.end());
       r.lost = n->second.lost;
-      r.info.multicast.published += n->second.logged.published;
-      r.info.multicast.delivered += n->second.logged.delivered;
-      r.info.multicast.repaired = n->second.logged.repaired;
     }
-    logs_->describe(topic, r);
+    describe_log(topic, r);
     all.push_back(std::move(r));
   }
   return all;
@@ -537,7 +534,7 @@ identity topic_shell::carrier_of(const identity& domain) const {
 void topic_shell::leave_domains(const std::set<identity>& left) {
   for (const auto& domain : left) {
     if (!left.contains(carrier_of(domain))) continue;
-    logs_->review_domain_later(domain);
+    logs().review_domain_later(domain);
     machine().domain_left(domain);
     for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);
     in_.erase(domain);
@@ -563,7 +560,7 @@ void topic_shell::take_domain(const identity& domain, const domain_report& carri
     for (auto* observer : core_->services->observers()) observer->topics_follow(domain, true);
     in_.insert(domain);
     settings.refusal = {};
-    logs_->review_domain_later(domain);
+    logs().review_domain_later(domain);
   } else if (auto& why = settings.refusal; why.code != done.code() || why.detail != done.error().detail) {
     why = done.error();
     core_->services->log(log_level::error, "topics_unavailable",

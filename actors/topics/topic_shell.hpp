@@ -1,13 +1,13 @@
 // The actor around a node's topics (protocols/topics/topics.hpp). It publishes messages that are sent to a topic here,
 // passes events to subscribers, exchanges messages with other nodes within the topic's domain, and stores adverts.
-// topic_logs.hpp has their logs.
+// It also performs the effects of their logs (domains/history/internal/node_logs.hpp).
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/subscription_limits.hpp"
 #include "hanse/actors/topics/unlogged_events.hpp"
-#include "hanse/domains/history/internal/kept_topic.hpp"
+#include "hanse/domains/history/internal/node_logs.hpp"
 
 #include <caf/stateful_actor.hpp>
 #include <caf/typed_response_promise.hpp>
@@ -41,7 +41,6 @@ inline constexpr std::size_t topic_contents_max = 16;         ///< bodies of unr
 inline constexpr std::size_t topic_fetch_events_max = 65'536; ///< kept for a subscription without a listener
 inline constexpr std::size_t topic_fetch_bytes_max = 16 << 20;
 inline constexpr std::size_t topic_answer_bytes_max = 512 * 1024; ///< in one answer to a fetch
-inline constexpr subscriber_token topic_log_token = 1;            ///< by which a replica takes part in its topic
 inline constexpr std::uint32_t topic_hand_over_ms = 2000;     ///< how long a stop waits for others to have its events
 inline constexpr std::uint32_t topic_hand_over_again_ms = 20; ///< between two questions to them
 inline constexpr std::uint32_t topic_early_again_ms = 50;     ///< between two tries of the events that wait for a start
@@ -100,7 +99,6 @@ private:
     topic_cursor cursor;
     bool has_start = false;
     bool is_resumed = false; ///< the subscriber has brought its cursor
-    bool is_seated = false;  ///< the topic's log knows of it
     std::size_t fold_at = 0; ///< the subscriber gets a smaller cursor when this one has so many chains
   };
 
@@ -123,9 +121,7 @@ private:
     bool is_starved = false;            ///< its logs were not read for lack of memory
   };
 
-  class logs;           ///< in topic_logs.hpp
   class archive_import; ///< in archive_import.hpp
-  class automatic_logs; ///< in automatic_logs.hpp
 
   /// Publishes events for this node and its engines. Events keep their order while they wait for a key or for storage.
   class publishing {
@@ -178,7 +174,7 @@ private:
 
   /// What the shell remembers about a topic for its reports and counters.
   struct topic_notes {
-    multicast_stats counted, logged;
+    multicast_stats counted;
     std::set<identity> forked;
     std::map<identity, std::uint64_t> hosted; ///< for each listed publisher, the latest epoch whose node is known
     std::uint64_t lost = 0;
@@ -192,6 +188,10 @@ private:
   };
 
   topics& machine() { return machine_->node; }
+  internal::node_logs& logs() { ///< for an input; `flush` performs its effects
+    finish_burst();
+    return logs_;
+  }
   time_ms now() const { return core_->services->now_ms(); }
   void refuse(std::string_view event, const identity& who, const error& why) {
     core_->services->refuse(event, who, why);
@@ -228,6 +228,17 @@ private:
   void take_domain(const identity& domain, const domain_report& carrier, const std::vector<domain_member>& members);
   void leave_domains(const std::set<identity>& left);
   identity carrier_of(const identity& domain) const;
+
+  // topic_logs.cpp
+  internal::logs_host host_of_logs();
+  std::optional<internal::reader_start> start_of(const identity& topic, subscriber_token token);
+  expected<unit> survey(internal::topic_surveys& surveys) const;
+  void import_old_events(const identity& topic, internal::kept_topic& log);
+  void restore_logs(const std::vector<record>& requests);
+  caf::result<void> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention, bool force);
+  void perform(internal::logs_effects effects);
+  void commit(internal::log_commit c);
+  void describe_log(const identity& topic, topic_report& report) const;
 
   // topic_files.cpp
   expected<unit> take_statements(const identity& author, const std::vector<bytes>& bodies);
@@ -287,13 +298,12 @@ private:
 
   publishing publishing_{*this};
   internal::unlogged_events unlogged_;
-  std::unique_ptr<logs> logs_;
+  internal::node_logs logs_;
   std::unique_ptr<archive_import> archives_;
-  std::unique_ptr<automatic_logs> automatic_logs_;
   std::uint64_t epochs_ = 0; ///< used since `memory_.life`
 
   std::map<std::uint64_t, subscription> subscriptions_;
-  std::uint64_t last_token_ = topic_log_token; ///< never reused
+  std::uint64_t last_token_ = internal::topic_log_token; ///< never reused
   std::map<std::uint64_t, std::vector<topic_delivery>> to_listeners_;
   std::set<std::uint64_t> fetchable_;                    ///< subscriptions with new events and a waiting caller
   std::set<std::uint64_t> readable_;                     ///< subscriptions whose logs may have more for them

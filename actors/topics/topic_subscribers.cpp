@@ -1,8 +1,7 @@
 // The subscribers of topics on this node: actors, and clients that fetch events, such as the control socket. A log is
 // read only when the subscriber has room. topic_queues.cpp has the events that wait.
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/topics/automatic_logs.hpp"
-#include "hanse/actors/topics/topic_logs.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/domains/history/event_content.hpp"
 
 #include <algorithm>
@@ -65,15 +64,15 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
     return done.error();
   }
   if (!s.streams.empty()) hand_unread(token, s, s.streams.at(wish.topic));
-  if (wish.engine) automatic_logs_->note_subscription(wish.topic, wish.engine);
+  if (wish.engine) logs().automatic().note_subscription(wish.topic, wish.engine, now());
   machine().adopt(wish.topic, *core_->key, now(), out);
   perform(std::move(out));
-  if (const auto log = logs_->touch_reviewed(wish.topic); !log) {
+  if (const auto log = logs().touch_reviewed(wish.topic, now()); !log) {
     unsubscribe(token);
     return log.error();
   }
+  perform(logs_.take_effects()); // an automatic keeping is stored before the subscriber hears of its subscription
   send_events();
-  finish_burst();
   if (wish.listener)
     compat::on_termination(wish.listener, [topics = topic_actor{self_}, token](const caf::error&) {
       compat::anon_send(topics, remove_subscriber_atom_v, token);
@@ -85,7 +84,7 @@ void topic_shell::unsubscribe(std::uint64_t token) {
   auto node = subscriptions_.extract(token);
   if (!node) return;
   auto& s = node.mapped();
-  if (s.request.engine) automatic_logs_->survey_soon();
+  if (s.request.engine) logs().automatic().survey_soon(now());
   if (s.waiting) s.waiting->deliver(topic_fetch{});
   while (!s.events.empty()) dequeue(s, s.events.begin());
   to_listeners_.erase(token);
@@ -141,10 +140,10 @@ void topic_shell::read_logs() {
     if (found == subscriptions_.end() || found->second.unanswered != 0) continue;
     auto& s = found->second;
     for (auto& [topic, stream] : s.streams) {
-      if (!stream.is_seated) continue;
+      if (const auto* open = logs_.find(topic); open == nullptr || !open->has_subscriber(token)) continue;
       const auto bytes_max = room_to_read(s);
       if (bytes_max == 0) break;
-      auto& log = *logs_->touch(topic);
+      auto& log = *logs().touch(topic);
       auto batch = log.read(token, bytes_max, now());
       if (batch.start) {
         stream.cursor = *std::move(batch.start);

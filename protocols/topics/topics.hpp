@@ -176,6 +176,7 @@ public:
   /// domain's topics here. Errors: those of dissemination_registry::make, with nothing changed.
   expected<unit> domain_changed(const identity& domain, topic_domain view, time_ms now, topics_effects& out);
   void domain_left(const identity& domain);
+  bool is_in(const identity& domain) const;
 
   /// Returns the rosters of this node that have changed since the last call, by domain. The host passes them to the
   /// overlays, and they arrive at other members in `topic_domain::overlay`.

@@ -41,14 +41,16 @@ bool topics::impl::may_forget(const topic_advert& advert) const {
   return !was_removed && !is_in_use(advert) && std::ranges::none_of(adverts_, is_rival);
 }
 
-/// Forgets a topic of this teller, or of any. Returns false if all of them must stay.
+/// Forgets a topic of this teller, or of any. One that has a log here goes last. Returns false if all must stay.
 bool topics::impl::forget_idlest(const std::optional<identity>& teller, time_ms now) {
+  const auto worth = [this](const auto& entry) {
+    return std::pair{logged_.contains(entry.first), entry.second.used_ms};
+  };
   auto idlest = places_.end();
   for (auto i = places_.begin(); i != places_.end(); ++i) {
     const auto& [topic, place] = *i;
     if (!place.is_named || now < place.used_ms + topic_advert_lease_ms || (teller && place.teller != *teller)) continue;
-    if ((idlest == places_.end() || place.used_ms < idlest->second.used_ms) && may_forget(adverts_.at(topic).value))
-      idlest = i;
+    if ((idlest == places_.end() || worth(*i) < worth(*idlest)) && may_forget(adverts_.at(topic).value)) idlest = i;
   }
   if (idlest == places_.end()) return false;
   const auto& advert = forgotten_.emplace_back(std::move(adverts_.extract(idlest->first).mapped().value));

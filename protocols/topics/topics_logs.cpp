@@ -31,6 +31,10 @@ identity internal::holder_mark(const identity& topic) {
                            blake2b_256({as_byte_view("hanse-holder-v1"), topic.wire()}).bytes);
 }
 
+bool topics::is_in(const identity& domain) const {
+  return impl_->domains_.contains(domain);
+}
+
 void topics::set_logged(const identity& topic, bool has_log, time_ms now) {
   if (impl_->logged_.contains(topic) == has_log) return;
   if (has_log)

@@ -87,6 +87,7 @@ public:
   void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now, replica_wait wait = {});
   void unsubscribe(std::uint64_t token) { readers_.close(token); }
   std::vector<std::uint64_t> subscribers() const { return readers_.tokens(); }
+  bool has_subscriber(std::uint64_t token) const { return readers_.contains(token); }
   log_batch read(std::uint64_t token, std::size_t bytes_max, time_ms now);
   topic_cursor folded(const topic_cursor& cursor) const { return internal::folded(cursor, *log_, context_.host); }
 

@@ -20,6 +20,7 @@ public:
   /// How large each log may be.
   std::uint64_t share_bytes() const noexcept { return share_bytes_; }
   bool exceeds_share(const identity& topic) const { return sizes_.contains(topic) && sizes_.at(topic) > share_bytes_; }
+  bool has_events(const identity& topic) const { return sizes_.contains(topic); }
 
 private:
   std::uint64_t fair_share() const;

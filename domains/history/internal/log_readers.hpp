@@ -31,6 +31,7 @@ public:
   expected<unit> open(std::uint64_t token, std::uint32_t history, time_ms began_ms, replica_wait wait, time_ms now);
   void close(std::uint64_t token);
   std::vector<std::uint64_t> tokens() const;
+  bool contains(std::uint64_t token) const { return readers_.contains(token); }
 
   /// Whether a subscriber has a position, and so needs the events after it.
   bool has_positions() const;

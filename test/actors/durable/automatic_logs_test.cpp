@@ -1,7 +1,7 @@
 // Topics that nobody has told a node to keep: the logs of their durable subscribers, and the gaps of plain ones.
 #include "actors/durable/scripted.hpp"
 
-#include "hanse/actors/topics/automatic_logs.hpp"
+#include "hanse/domains/history/internal/automatic_replicas.hpp"
 #include "hanse/lab/world/disk.hpp"
 
 namespace automatic_logs_test {
@@ -121,14 +121,14 @@ TEST_CASE_FIXTURE(office, "automatic logs: a log drops what is handled, and hold
   w.run_for(30'000);
   REQUIRE(report_at("books").archive->events == 1600);
   w.sleep(internal::tail_age_ms);
-  w.run_for(2 * automatic_log_survey_ms);
+  w.run_for(2 * hanse::internal::automatic_log_survey_ms);
   CHECK(report_at("books").archive->events == 0);
   restart_cleanly("books");
   REQUIRE(orders_at("shop").publish("unhandled"));
   publish_dots(4, 400);
   w.run_for(30'000);
   w.sleep(10 * one_day_ms);
-  w.run_for(2 * automatic_log_survey_ms);
+  w.run_for(2 * hanse::internal::automatic_log_survey_ms);
   CHECK(report_at("books").archive->events == 1601);
   w.crash("shop");
   subscribe_durably("books");

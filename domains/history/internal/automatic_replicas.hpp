@@ -5,9 +5,9 @@
 // subscribes and what they have handled.
 #pragma once
 
-#include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/domains/history/internal/logs_context.hpp"
 
-namespace hanse {
+namespace hanse::internal {
 
 /// Between two looks at the engines' positions. Shorter: logs drop handled events sooner, and the node wakes more
 /// often.
@@ -16,22 +16,24 @@ inline constexpr time_ms automatic_log_survey_ms = 60'000;
 /// How long a log outlasts an engine whose data has left this node, because the engine may be moving to another one.
 inline constexpr time_ms automatic_log_linger_ms = 3'600'000;
 
-class topic_shell::automatic_logs {
+/// Not thread-safe.
+class automatic_replicas {
 public:
-  explicit automatic_logs(topic_shell& shell) : shell_(shell) {}
+  explicit automatic_replicas(logs_context& context) : context_(context) {}
 
-  void note_subscription(const identity& topic, const identity& engine);
+  void note_subscription(const identity& topic, const identity& engine, time_ms now);
 
   /// Looks soon whether an engine has cancelled its subscription, or has only stopped.
-  void survey_soon();
+  void survey_soon(time_ms now);
 
   /// Lets `flush` forget ended automatic keepings when they are old enough.
-  void sweep_later();
+  void sweep_later(time_ms now);
 
   /// Begins or ends this node's automatic keeping of a topic whose domain it is in.
-  void follow(const identity& topic);
+  void follow(const identity& topic, time_ms now);
 
-  void flush();
+  /// Returns how far all readers of each topic are, if it has looked at them.
+  std::map<identity, std::vector<topic_cursor>> flush(time_ms now);
   time_ms next_timer() const noexcept { return std::min({survey_ms_, sweep_ms_, retry_ms_}); }
 
 private:
@@ -40,21 +42,20 @@ private:
     time_ms idle_ms = 0;       ///< counted by surveys, so that a clock that jumps ends nothing
     time_ms vanished_ms = 0;   ///< likewise, while this node has no data of the engine
   };
-  using subscribers = std::map<identity, subscriber>; ///< by engine
 
-  expected<unit> load_subscribers();
-  expected<unit> survey(const identity& topic, subscribers& engines, const std::set<identity>& listening,
-                        std::vector<topic_cursor> readers, time_ms passed_ms);
-  void survey_all();
+  bool keeps_automatically(const identity& topic) const;
+  expected<unit> load_subscribers(time_ms now);
+  std::map<identity, std::vector<topic_cursor>> survey(time_ms now);
+  bool still_subscribes(const identity& topic, const identity& engine, const durable_subscriber& seen,
+                        time_ms passed_ms);
   void give_up_idlest();
   void give_up(const identity& topic, const identity& engine, std::string_view reason);
-  void sweep();
 
-  topic_shell& shell_;
-  std::map<identity, subscribers> by_topic_;
-  std::set<identity> undecided_; ///< topics whose replicas other members may still name
+  logs_context& context_;
+  std::map<identity, std::map<identity, subscriber>> by_topic_; ///< and by engine
+  std::set<identity> undecided_;                                ///< topics whose replicas other members may still name
   time_ms survey_ms_ = UINT64_MAX, surveyed_ms_ = 0, sweep_ms_ = UINT64_MAX, retry_ms_ = UINT64_MAX;
   bool is_loaded_ = false;
 };
 
-} // namespace hanse
+} // namespace hanse::internal
