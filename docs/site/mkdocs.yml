@@ -149,5 +149,4 @@ nav:
           - design/architecture.md
           - design/decisions.md
           - design/specification.md
-          - design/performance.md
           - design/slow-links.md
