@@ -54,8 +54,8 @@ WORDS = {
     "parameters of a domain's protocol": ["parameters", "at most 32"],
     "value of a protocol's parameter": ["at most 256 bytes"],
     "configuration of a domain, encoded": ["at most 16384"],
-    "key in a domain's shared map": ["too_long", "256 bytes"],
-    "value in a domain's shared map": ["too_long", "16 KiB"],
+    "key in a domain's key-value map": ["too_long", "256 bytes"],
+    "value in a domain's key-value map": ["too_long", "16 KiB"],
     "name of a topic": ["at most 64 bytes"],
     "publishers that a topic names": ["publishers", "at most 64"],
     "tags of a topic": ["tags", "at most 16"],
@@ -130,25 +130,20 @@ SECONDS_MAX = 1 if os.environ.get("HANSE_OPTIMISED") == "1" else 5
 PROGRAM = Path(HANSE).read_bytes()
 HAS_SANITIZER = b"__asan_handle_no_return" in PROGRAM or b"__tsan_init" in PROGRAM  # they reserve terabytes and are slow
 
-
 def cap_memory_and_time():
     if not HAS_SANITIZER:
         resource.setrlimit(resource.RLIMIT_DATA, (512 * MIB, 512 * MIB))
         resource.setrlimit(resource.RLIMIT_CPU, (10, 10))
 
-
 def repeated(option, values):
     return [word for value in values for word in (option, value)]
-
 
 def nested(depth):
     return "[" * depth + "]" * depth
 
-
 def text_body(size):
     """A body whose encoding has `size` bytes: a list of one, and a text with a length of 32 bits."""
     return json.dumps(["x" * (size - 6)])
-
 
 class Limits(Lab):
     settings = {"blocks": {"quota_bytes": 5 * MIB}}
@@ -242,8 +237,8 @@ class Limits(Lab):
         self.beyond_in_domain("value of a protocol's parameter", "--parameter", "storage.p=" + "v" * 257)
         self.beyond_in_domain("configuration of a domain, encoded", *repeated(
             "--parameter", [f"{kind}.p{i}={'v' * 256}" for kind in ("storage", "membership") for i in range(32)]))
-        self.beyond("key in a domain's shared map", "domain", "put", "lab", "k" * 257, "v")
-        self.beyond("value in a domain's shared map", "domain", "put", "lab", "k", "v" * (16 * KIB + 1))
+        self.beyond("key in a domain's key-value map", "domain", "put", "lab", "k" * 257, "v")
+        self.beyond("value in a domain's key-value map", "domain", "put", "lab", "k", "v" * (16 * KIB + 1))
         topic = "topic", "create", "--key", "0.key", "--domain", "lab"
         self.beyond("name of a topic", *topic, "--name", "t" * 65)
         self.beyond("publishers that a topic names", *topic, *repeated("--publisher", members))
@@ -271,7 +266,6 @@ class Limits(Lab):
         for what in ROWS:
             with self.subTest(what):
                 self.assertTrue(TESTS[what] in tests if what in TESTS else what in self.tried)
-
 
 if __name__ == "__main__":
     unittest.main()
