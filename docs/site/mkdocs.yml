@@ -48,13 +48,14 @@ nav:
   - Building applications:
       - Start here: building.md
       - Your first engines:
-          - guide/tutorial.md
-          - guide/python.md
           - guide/engines.md
           - guide/waiting.md
+          - guide/testing.md
+          - guide/python.md
+      - Among organisations:
           - how/identities.md
           - guide/access-control.md
-          - guide/testing.md
+          - guide/tutorial.md
           - guide/recall.md
       - Further chapters:
           - guide/examples.md
