@@ -9,6 +9,7 @@ import copy
 import itertools
 import json
 import os
+import random
 import re
 import shutil
 import sqlite3
@@ -211,6 +212,24 @@ class Upgrade(Case):
             self.check_that_the_previous_release_refuses(node)
             self.do_work()
         self.run_as(HANSE, node)
+
+    def test_events_that_were_saved_outside_a_log_enter_it(self):
+        """The previous release has no log of this topic. It saves the events because a member is out of touch."""
+        self.draw = random.Random(1)
+        self.found_domain()
+        publisher, reader, other = self.nodes
+        self.at(publisher, "topic", "create", "--domain", "lab", "--name", "notes")
+        for node in reader, other:
+            self.end(node)
+        self.at(publisher, "pub", "notes", "--stdin", input='["first"]\n["second"]\n')
+        publisher.process.terminate()
+        publisher.process.wait()
+        for node in publisher, reader:
+            node.program = HANSE
+            node.start()
+        words = "sub", "notes", "--history", 10, "--count", 2
+        self.settles("the saved events", lambda: re.findall("first|second", self.call("timeout", "10", *reader.command(*words), status=None)),
+                     ["first", "second"])
 
     def draws_an_upgrade_that_keeps_all_data(self, draw):
         self.draw = draw
