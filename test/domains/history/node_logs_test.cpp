@@ -59,7 +59,9 @@ struct lone_node {
   }
 
   void enter_domain() {
-    REQUIRE(machine.domain_changed(domain, {.members = {key.identity()}}, now, ignored));
+    topic_domain alone;
+    alone.members = {key.identity()};
+    REQUIRE(machine.domain_changed(domain, alone, now, ignored));
     logs.review_domain_later(domain);
   }
 
