@@ -181,7 +181,7 @@ void kept_topic::poll(time_ms now) {
       (replica && !longest_retention_of(replica)) || log_->is_overdue() || (peers.is_unused && is_offering());
   if (peers.has_joined && needs_longest) ask_longest_replicas(now);
   repair_.review(log_->holes(now), now);
-  may_skip_ = true;
+  may_skip_ = may_repeat_ask_ = true;
   const bool watches_partition = !peers.further.empty() && now < changed_ms_ + partition_watch_ms;
   const auto pause_max_ms = watches_partition ? partition_pause_ms : poll_pause_max_ms;
   poll_pause_ms_ = std::max(std::min(2 * poll_pause_ms_, pause_max_ms), busy_pause_ms());
@@ -299,6 +299,9 @@ void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
     if (is_replica) log_->note_safe(entry->range);
     last_fetched_ = {from, {entry->range.chain, entry->range.last}};
   }
+  // A replica with a hole confirms nothing while it searches this log, which the notices of each poll make it do.
+  if (is_replica && log_->is_overdue() && std::exchange(may_repeat_ask_, false))
+    fetch_.add(from, now + poll_pause_min_ms);
 }
 
 void kept_topic::take(const identity& from, const log_notice& notice, time_ms now) {

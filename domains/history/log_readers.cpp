@@ -21,6 +21,11 @@ constexpr time_ms silent_log_wait_ms = 1000, first_answer_wait_ms = 5000;
 constexpr time_ms unproven_start_wait_ms = 3000; ///< for this log to reach the start that others have named
 constexpr std::size_t witnesses_max = 16;
 
+/// Whether a subscription has begun so long ago that a node's clock may have been wrong in between.
+bool is_late(time_ms began_ms, time_ms now) {
+  return now > began_ms + 2 * first_answer_wait_ms;
+}
+
 std::uint64_t events_before(const topic_cursor& cursor) {
   std::uint64_t events = 0;
   for (const auto& [chain, seq] : cursor.marks) events += seq;
@@ -79,9 +84,12 @@ bool log_readers::has_asked_enough(search& s, time_ms now) {
   const auto& peers = context_.peers;
   auto silent = peers.near;
   silent.append_range(peers.holders);
-  const auto wait_ms = !silent.empty() && s.answered.empty() ? first_answer_wait_ms : silent_log_wait_ms;
+  const bool wants_replica = is_late(s.began_ms, now) && !peers.replicas.empty();
+  const auto wait_ms =
+      wants_replica || (!silent.empty() && s.answered.empty()) ? first_answer_wait_ms : silent_log_wait_ms;
   if (silent.empty()) silent = peers.further;
-  if (const auto replica = silent.empty() || !s.start ? context_.any_replica() : identity{}) silent.push_back(replica);
+  if (const auto replica = wants_replica || silent.empty() || !s.start ? context_.any_replica() : identity{})
+    silent.push_back(replica);
   const bool is_round = now >= s.round_ms;
   if (is_round) {
     s.pause_ms = std::clamp(2 * s.pause_ms, search_pause_ms, search_pause_max_ms);
@@ -117,18 +125,21 @@ expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms
 }
 
 /// Without a history, an event is old if any log had it. Two logs may have got their last events in different orders,
-/// so a history begins where a single one says: a replica, or else the one that has most.
+/// so a history begins where a single one says: a replica, or else the one that has most. A replica alone also decides
+/// a late start, because a device may have logged its events while its clock was behind.
 void log_readers::take(const identity& from, log_start_answer answer, time_ms now) {
   const auto found = readers_.find(answer.ticket.reader);
   auto* s = found != readers_.end() && found->second.searches ? &*found->second.searches : nullptr;
   if (s == nullptr || s->ticket.number != answer.ticket.number || s->has_replica_answered) return;
   found->second.has_changed = true;
+  const bool is_replica = context_.peers.replicas.contains(from);
+  if (is_late(s->began_ms, now) && is_replica && !answer.is_known) return; // it may know when it has caught up
   if (s->answered.insert(from).second) s->progress_ms = now;
   if (!answer.is_known) return;
-  s->has_replica_answered = context_.peers.replicas.contains(from);
+  s->has_replica_answered = is_replica;
   const auto is_lacked = [this](const auto& mark) { return mark.second > log_->tops().mark_of(mark.first); };
   if (std::ranges::any_of(answer.start.marks, is_lacked)) leaders_.insert(from);
-  if (s->start && s->history == 0) {
+  if (s->start && s->history == 0 && !(is_replica && is_late(s->began_ms, now))) {
     for (const auto& [chain, seq] : answer.start.marks) s->start->pass(chain, seq);
     s->start->since_ms = std::max(s->start->since_ms, answer.start.since_ms);
   } else if (!s->start || s->has_replica_answered || events_before(answer.start) > events_before(*s->start)) {

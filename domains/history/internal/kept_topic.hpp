@@ -185,7 +185,7 @@ private:
   time_ms early_ms_ = UINT64_MAX; ///< when they are tried again
 
   time_ms poll_ms_ = 0, poll_pause_ms_ = 0, changed_ms_ = 0, receipt_ms_ = 0, warning_ms_ = 0;
-  bool may_skip_ = true;
+  bool may_skip_ = true, may_repeat_ask_ = false;     ///< each once between two polls
   std::uint64_t offer_ticket_ = 0;                    ///< the last one before `offer_to_replicas`
   std::map<chain_key, std::uint64_t> offered_;        ///< the offered tops that it still owes
   std::map<identity, std::vector<chain_mark>> ahead_; ///< what other logs have said that they have

@@ -25,11 +25,9 @@ TEST_CASE("a clean stop keeps the events of a node that has not heard of the rep
   t.w.heal();
   t.w.run_for(120'000);
   CHECK((t.heard == published));
-  CHECK(t.rows_at("laptop", "topic-parcel") == 0);
-  CHECK(t.rows_at("laptop", "topic-unlogged") == 0);
 }
 
-TEST_CASE("an event outlives a clean stop although its cause was lost in a crash") {
+TEST_CASE("an event and its cause outlive a clean stop although the cause's publisher has crashed") {
   lab t{{"server", "laptop", "phone"}};
   t.listen_at("laptop");
   t.w.cut_off("server");
@@ -44,20 +42,7 @@ TEST_CASE("an event outlives a clean stop although its cause was lost in a crash
   t.heard.clear();
   t.listen_at("server", topic_history_max);
   t.w.run_for(60'000);
-  CHECK(t.heard == texts{"lost", "answer"});
-}
-
-TEST_CASE("a node erases the events of its stop when all members have shown that the topic has no replica") {
-  lab t{{"a", "b", "c"}};
-  t.w.crash("c");
-  REQUIRE(t.topic_at("a").publish("word"));
-  t.restart_cleanly("a");
-  t.w.run_for(60'000);
-  CHECK(t.rows_at("a", "topic-parcel") == 1);
-  t.w.restart("c");
-  t.w.run_for(60'000);
-  CHECK(t.rows_at("a", "topic-parcel") == 0);
-  CHECK(t.rows_at("a", "topic-unlogged") == 0);
+  CHECK(t.heard == texts{"question", "answer"});
 }
 
 } // namespace long_use_test

@@ -280,7 +280,7 @@ TEST_CASE("a node that has used half of its epochs stores a later one") {
   }
   const auto renewed = epoch_of_new_chain("second");
   t.w.run_for(1000);
-  CHECK(renewed == first + topic_epochs_max / 2 + 1);
+  CHECK(renewed == first + topic_epochs_max / 2 + 3); // the logs of the topics have taken two
   CHECK(stored_life() != first_life);
   t.restart_cleanly("a");
   CHECK(epoch_of_new_chain("third") >= renewed - 1 + topic_epochs_max);
