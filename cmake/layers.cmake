@@ -20,7 +20,7 @@ foreach(row IN LISTS rows)
 endforeach()
 
 # The folders of apps/lab, by the library that they belong to.
-set(HANSE_LAB_CORE network plan faults checks search trials picture)
+set(HANSE_LAB_CORE network plan faults checks work search trials picture)
 set(HANSE_LAB_NODES world workload replicas)
 set(HANSE_LAB_PROGRAM record files platforms cluster steps runner figures)
 

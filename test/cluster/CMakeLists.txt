@@ -75,7 +75,7 @@ set_tests_properties(cluster_fault_report PROPERTIES LABELS cluster TIMEOUT 240 
 
 # With python3. Each says what else it needs, and is skipped without that.
 find_program(HANSE_PYTHON3 python3)
-foreach(name agents experiments figures guards health histories known_costs large_domains lasting_domains lasting_files links names_as_text nat networks paths private_domains programs readers recipes refusals restrictions sites slurm)
+foreach(name agents experiments figures guards health histories known_costs large_domains lasting_domains lasting_files links names_as_text nat networks paths private_domains programs readers recipes refusals restrictions sites slurm steps)
   set(more)
   if(name MATCHES "^(networks|lasting_files)$")
     set(more $<TARGET_FILE:other_clock>)

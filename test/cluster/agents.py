@@ -31,9 +31,6 @@ class Invariants(Case):
         self.assertGreater(next(step["count"] for step in report["steps"] if step["name"] == "work and faults"), 10)
         self.assertEqual(report["nodes"][3]["starts"], 2)
 
-    def test_the_sends_of_processes_call_an_echo_that_the_file_provides(self):
-        self.refused("unsupported_protocol", work(defaults={"engines": [{"name": "echo", "type": "counter"}]}), "cluster")
-
     def test_a_second_delivery_in_the_testimony_fails_the_run_if_that_is_expected(self):
         twice = {"do": "run", "command": "cd ${dir} && line=$(grep -m1 ^delivered edge.testimony) && echo $line >>edge.testimony"}
         self.refused("at_most_once: delivered twice", work(steps=[twice]), "cluster")

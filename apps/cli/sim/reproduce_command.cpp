@@ -215,7 +215,7 @@ expected<experiment> blocklace_experiment(const reproduce_arguments& a) {
   agree("any evidence counts", run({.takes_any_evidence = true}), rule::any_difference);
   agree("blocks hide forks", run({.shows_forks = false, .takes_any_evidence = true}), rule::never);
   agree("members fall silent", run({.writes_forever = false, .takes_any_evidence = true}), rule::never);
-  agree("silent members acknowledge", run({.writes_forever = false, .takes_any_evidence = true, .acknowledges = true}),
+  agree("silent members confirm", run({.writes_forever = false, .takes_any_evidence = true, .acknowledges = true}),
         rule::any_difference);
   harm("the paper's rules", run({.has_accomplice = true}), rule::never);
   harm("accomplices are shunned", run({.takes_any_evidence = true, .shuns = true, .has_accomplice = true}),

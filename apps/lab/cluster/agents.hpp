@@ -13,11 +13,6 @@ inline bool is_for_agent(const sim::action& a) {
   return a.is<sim::send_work>() || a.is<sim::liar_fault>() || a.is<sim::interception>();
 }
 
-/// Returns whether the runner has a step for this piece of work.
-inline bool is_work_of_step(const sim::action& a, const scenario_file& plan) {
-  return a.is_work() && !plan.is_judged && (!is_for_agent(a) || plan.has_own_echo);
-}
-
 /// Returns whether each process gets the engine of the work, which sends its messages and which liars attack.
 bool needs_work_engine(const scenario_file& plan);
 

@@ -82,8 +82,8 @@ struct cluster::node {
 };
 
 cluster::cluster(const scenario_file& plan, const cluster_options& options, app::platform& place)
-    : journal(options.measure_every > 0ms, options.is_traced), faults(*this), plan_(plan), options_(options),
-      platform_(place), choices_(plan.seed.value_or(1)) {
+    : journal(options.measure_every > 0ms, options.is_traced), plan_(plan), options_(options), platform_(place),
+      choices_(plan.seed.value_or(1)) {
   for (const auto i : sim::faulty_nodes(plan.actions)) faulty_nodes.insert(node_name(plan.scenario, i));
   journal.keeps_calls = options_.keeps_calls;
   if (options_.keeps_log) journal.keep_log(sim::node_names(plan.scenario));
@@ -309,24 +309,40 @@ expected<program_launch> cluster::launch_of(const node& n, const engine_program&
   return launch;
 }
 
-expected<unit> cluster::end(const std::string& name, int signal, step_scope& scope) {
+expected<unit> cluster::hold(sim::outage kind, const std::string& name, step_scope& scope, sim::holder by) {
   scope.involve(name);
-  if (signal != 0) {
-    if (const auto now = state_of(name); !now.running && !now.will_restart)
-      return error{errc::not_found, name + " is not running"};
-    journal.fault_ends("pause", name);
-    journal.fault_begins(signal == SIGKILL ? "crash" : "stop", name);
-  }
-  return platform().end(name, signal, scope);
+  const auto number = number_of(name);
+  bool is_gone = state_of(name).starts == 0;
+  const auto order = [&](sim::fault_runner& faults) {
+    is_gone = is_gone || faults.holders_of(number).contains(sim::holder::lasting);
+    if (!is_gone) faults.hold(kind, number, by);
+  };
+  HANSE_CHECK(work->direct(number, order, scope));
+  return is_gone ? error{errc::not_found, name + " is not running"} : ok();
 }
 
-expected<unit> cluster::pause(const std::string& name, bool paused, step_scope& scope) {
+expected<unit> cluster::release(sim::outage kind, const std::string& name, step_scope& scope,
+                                std::optional<sim::holder> by) {
   scope.involve(name);
-  const auto before = state_of(name);
-  if (!before.running && !before.will_restart) return error{errc::not_found, name + " is not running"};
-  platform().pause(name, paused);
-  if (paused && !before.paused) journal.fault_begins("pause", name);
-  if (!paused) journal.fault_ends("pause", name);
+  const auto number = number_of(name);
+  HANSE_CHECK(work->direct(number, [&](sim::fault_runner& faults) { faults.release(kind, number, by); }, scope));
+  if (kind == sim::outage::pause) return ok();
+  while (true) {
+    bool will_start = false;
+    const auto look = [&](sim::fault_runner& faults) {
+      will_start = faults.is_down(number) && faults.holders_of(number).empty();
+    };
+    HANSE_CHECK(work->direct(number, look, scope));
+    if (!will_start) return ok();
+    if (const auto waited = scope.pause(); !waited) return error{waited.code(), name + " is down for a fault"};
+  }
+}
+
+expected<unit> cluster::split(const sim::named_sides& sides, step_scope& scope, sim::holder by) {
+  HANSE_CHECK(work->direct(sim::any_node, [&](sim::fault_runner& faults) { faults.split(sides, by); }, scope));
+  const auto name = by == sim::holder::lasting ? "step" : '#' + std::to_string(std::to_underlying(by));
+  journal.fault_ends("partition", name);
+  if (!sides.groups.empty()) journal.fault_begins("partition", name, in_words(sides));
   return ok();
 }
 

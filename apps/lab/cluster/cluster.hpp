@@ -3,7 +3,6 @@
 
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/keys.hpp"
-#include "hanse/lab/cluster/overlapping_faults.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
@@ -89,7 +88,7 @@ struct cluster_domain {
   std::string ticket;
   std::string key_file, wrong_key_file; ///< only with a pre-shared key
   std::set<std::string> introducers;
-  bool is_judged = false; ///< by the invariants of a simulation
+  sim::work_runner* work = nullptr; ///< null unless the invariants of a simulation judge it
 };
 
 struct checked_topic; ///< steps/topic_steps.cpp
@@ -133,12 +132,15 @@ public:
   /// so neither could find the other.
   void renew_tickets(const std::string& node, step_scope& scope);
 
-  /// Ends a node with SIGKILL or SIGTERM. After SIGTERM it must exit cleanly. With 0, waits for a node that ends
-  /// by itself. Errors: `not_found` (not running).
-  expected<unit> end(const std::string& node, int signal, step_scope& scope);
-
-  /// Pauses a node's process with SIGSTOP, or resumes it with SIGCONT.
-  expected<unit> pause(const std::string& node, bool paused, step_scope& scope);
+  /// These do what the functions of sim::fault_runner with their names do, and wait for the effect. So `release` waits
+  /// until the node is ready, unless another step still holds it down. `hold` fails with `not_found` if the node has
+  /// not started yet, or stays down. `split` needs a network that the platform controls.
+  expected<unit> hold(sim::outage kind, const std::string& node, step_scope& scope,
+                      sim::holder by = sim::holder::lasting);
+  expected<unit> release(sim::outage kind, const std::string& node, step_scope& scope,
+                         std::optional<sim::holder> by = {});
+  expected<unit> split(const sim::named_sides& sides, step_scope& scope, sim::holder by = sim::holder::lasting);
+  sim::holder new_holder() { return sim::holder{++holders_}; }
 
   /// Sends a request to a node's control socket, with an open `file` if any. Waits at most until the step's deadline.
   control_result ask(const std::string& node, nlohmann::json request, step_scope& scope, int file = -1);
@@ -188,7 +190,6 @@ public:
 
   std::set<std::string> faulty_nodes; ///< their engines are Byzantine
   run_journal journal;
-  overlapping_faults faults;
 
   named_table<std::string> tickets{"ticket of"}; ///< by node, from when it was last ready
   named_table<cluster_domain> domains{"domain"};
@@ -215,6 +216,7 @@ private:
   std::mutex choices_mutex_;
   seeded_random choices_; ///< guarded by choices_mutex_
   std::atomic<bool> programs_wait_ = plan_.programs_wait;
+  std::atomic<std::uint64_t> holders_ = 0;
   std::mutex hooks_mutex_;
   std::vector<start_hook> start_hooks_; ///< guarded by hooks_mutex_
   std::vector<node> nodes_;

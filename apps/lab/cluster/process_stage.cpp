@@ -4,6 +4,8 @@
 #include "hanse/lab/faults/message_faults.hpp"
 #include "hanse/lab/record/run_record.hpp"
 
+#include <future>
+
 namespace hanse::app {
 namespace {
 
@@ -28,37 +30,67 @@ steady_time process_stage::next_due() {
   return agenda_.next() == UINT64_MAX ? steady_time::max() : begin_ + milliseconds{agenda_.next()};
 }
 
-void process_stage::run_due() {
+void process_stage::begin_schedule(job_runner attempt) {
+  const std::lock_guard lock{mutex_};
+  attempt_ = std::move(attempt);
+  schedule_began_ms_ = now();
+}
+
+void process_stage::advance(const fault_order& order) {
+  const std::lock_guard running{mutex_};
   for (std::unique_lock lock{agenda_mutex_}; agenda_.next() <= now(); lock.lock()) {
     const auto action = agenda_.take();
     lock.unlock();
     action();
   }
+  order(runner_);
+}
+
+/// The jobs of the order get the time of the step, and the step gets their first error.
+expected<unit> process_stage::direct(std::uint32_t node, const fault_order& order, step_scope& scope) {
+  auto first = ok();
+  std::promise<void> is_done;
+  const auto done = is_done.get_future();
+  {
+    const std::lock_guard lock{mutex_};
+    auto of_schedule = std::exchange(attempt_, [&](const std::string&, milliseconds, const job& work) {
+      if (first) first = without_exceptions([&] { return work(scope); });
+    });
+    is_directed_ = true;
+    order(runner_);
+    is_directed_ = false;
+    attempt_ = std::move(of_schedule);
+    enqueue(node, [signal = std::make_shared<std::promise<void>>(std::move(is_done))] { signal->set_value(); });
+  }
+  done.wait();
+  return first;
+}
+
+void process_stage::enqueue(std::uint32_t lane, callback action) {
+  ++jobs_;
+  auto& last = lanes_[lane];
+  last = std::make_shared<task>([this, before = std::move(last), action = std::move(action)]() mutable {
+    before.reset(); // waits for its end
+    action();
+    --jobs_;
+  });
 }
 
 void process_stage::in_lane(std::uint32_t lane, std::string name, job work) {
-  ++jobs_;
-  auto& last = lanes_[lane];
-  last = std::make_shared<task>(
-      [this, before = std::move(last), name = std::move(name), work = std::move(work)]() mutable {
-        before.reset(); // waits for its end
-        attempt_(name, {}, work);
-        --jobs_;
-      });
+  enqueue(lane, [attempt = attempt_, name = std::move(name), work = std::move(work)] { attempt(name, {}, work); });
 }
 
 void process_stage::beside(std::string name, milliseconds length, job work) {
   ++jobs_;
   others_.remove_if([](const task& t) { return t.has_ended(); });
-  others_.emplace_back([this, length, name = std::move(name), work = std::move(work)] {
-    attempt_(name, length, work);
+  others_.emplace_back([this, attempt = attempt_, length, name = std::move(name), work = std::move(work)] {
+    attempt(name, length, work);
     --jobs_;
   });
 }
 
-void process_stage::await_jobs() {
-  lanes_.clear();
-  others_.clear();
+void process_stage::await_jobs() const {
+  while (jobs_ > 0) sleep_for(milliseconds{1});
 }
 
 bool process_stage::offers(const sim::fault_needs& needs) const {
@@ -67,29 +99,46 @@ bool process_stage::offers(const sim::fault_needs& needs) const {
 
 // --- nodes ---
 
-void process_stage::crash(std::uint32_t node) {
-  const auto kind = std::exchange(nodes_[node].has_failed, false) ? outage_kind::failure : outage_kind::unnoted_crash;
-  nodes_[node].is_down = true;
-  in_lane(node, "crash", [=, this](step_scope& s) { return cluster_.faults.begin_outage(kind, names_[node], s); });
+bool process_stage::is_up(std::uint32_t node) const {
+  return !nodes_[node].is_down && cluster_.state_of(names_[node]).starts > 0;
 }
 
+void process_stage::crash(std::uint32_t node) {
+  nodes_[node].is_down = true;
+  in_lane(node, "crash", [=, this](step_scope& s) { return processes_.end(names_[node], SIGKILL, s); });
+}
+
+void process_stage::shut_down(std::uint32_t node) {
+  nodes_[node].is_down = true;
+  in_lane(node, "stop", [=, this](step_scope& s) { return processes_.end(names_[node], SIGTERM, s); });
+}
+
+/// A step decides itself whether the nodes get new tickets, because it may test that they find each other.
 void process_stage::start(std::uint32_t node) {
-  nodes_[node].is_down = false;
-  in_lane(node, "restart",
-          [=, this](step_scope& s) { return cluster_.faults.end_outage(outage_kind::unnoted_crash, names_[node], s); });
+  if (!std::exchange(nodes_[node].is_down, false)) return; // it joins late, and waits for its step
+  in_lane(node, "restart", [=, this, renews = !is_directed_](step_scope& s) -> expected<unit> {
+    HANSE_CHECK(cluster_.start(names_[node], s));
+    if (renews) cluster_.renew_tickets(names_[node], s);
+    return ok();
+  });
 }
 
 void process_stage::pause(std::uint32_t node, time_ms) {
   if (std::exchange(nodes_[node].is_paused, true)) return;
-  in_lane(node, "pause", [=, this](step_scope& s) {
-    return cluster_.faults.begin_outage(outage_kind::unnoted_pause, names_[node], s);
+  in_lane(node, "pause", [=, this](step_scope&) {
+    processes_.pause(names_[node], true);
+    return ok();
   });
 }
 
 bool process_stage::resume(std::uint32_t node) {
   if (!std::exchange(nodes_[node].is_paused, false)) return false;
-  in_lane(node, "resume",
-          [=, this](step_scope& s) { return cluster_.faults.end_outage(outage_kind::unnoted_pause, names_[node], s); });
+  in_lane(node, "resume", [=, this, renews = !is_directed_](step_scope& s) {
+    if (const std::lock_guard lock{mutex_}; nodes_[node].is_down) return ok(); // it must not run before its crash
+    processes_.pause(names_[node], false);
+    if (renews) cluster_.renew_tickets(names_[node], s);
+    return ok();
+  });
   return true;
 }
 
@@ -103,13 +152,12 @@ void process_stage::set_clock(std::uint32_t node, std::int64_t ahead_ms) {
 /// A process ends by itself when its commit has failed.
 void process_stage::fail_commit(std::uint32_t node, callback on_failure) {
   const milliseconds duration{cluster_.plan().scenario.duration_ms};
+  const auto end = begin_ + milliseconds{schedule_began_ms_.load()} + duration;
   beside("disk_error", duration, [=, this](step_scope& scope) -> expected<unit> {
-    HANSE_TRY(const auto has_failed, processes_.fail_commit(names_[node], begin_ + duration, scope));
+    HANSE_TRY(const auto has_failed, processes_.fail_commit(names_[node], end, scope));
     if (!has_failed) return ok();
     after(0, [=, this] {
-      if (nodes_[node].is_down) return; // another fault has been quicker
-      nodes_[node].has_failed = true;
-      on_failure();
+      if (!nodes_[node].is_down) on_failure(); // or another fault has been quicker
     });
     return ok();
   });
@@ -118,13 +166,30 @@ void process_stage::fail_commit(std::uint32_t node, callback on_failure) {
 // --- the network ---
 
 void process_stage::block(const sim::node_sides& sides, time_ms until, bool loses_messages) {
-  const auto name = cluster_.faults.new_name();
-  const auto set = [=, this](sim::named_sides to) {
-    in_lane(sim::any_node, "partition",
-            [=, this, to = std::move(to)](step_scope&) { return cluster_.faults.block(name, to, loses_messages); });
-  };
-  set(with_names(sides, names_));
-  after(until - std::min(until, now()), [set] { set({}); });
+  const auto paths = std::make_shared<const sim::blocked_paths>(with_names(sides, names_));
+  in_lane(sim::any_node, "partition", [=, this](step_scope&) {
+    blocked_.push_back({paths, loses_messages});
+    return update_paths();
+  });
+  after(until - std::min(until, now()), [this, paths] {
+    in_lane(sim::any_node, "partition", [=, this](step_scope&) {
+      std::erase_if(blocked_, [&](const sim::blockage& b) { return b.paths == paths; });
+      return update_paths();
+    });
+  });
+}
+
+void process_stage::hold_paths(std::vector<sim::blockage> partitions) {
+  in_lane(sim::any_node, "partition", [this, partitions = std::move(partitions)](step_scope&) {
+    held_ = partitions;
+    return update_paths();
+  });
+}
+
+expected<unit> process_stage::update_paths() {
+  auto all = held_;
+  all.append_range(blocked_);
+  return processes_.block(all);
 }
 
 void process_stage::disturb(const sim::message_fault& fault, time_ms until) {
@@ -170,15 +235,13 @@ expected<unit> process_stage::keep_disturbing(const sim::message_fault& fault, s
 
 // --- the record ---
 
-/// A step may hold the node down or paused, too. So a crash or a pause counts only if it finds the node running, and
-/// the cluster ends it when the node really runs again.
+/// A node that has ended by itself does not crash.
 void process_stage::note(std::string_view kind, std::uint32_t node, bool begins) {
-  const bool is_shared_with_steps = kind == "crash" || kind == "pause";
   in_lane(node, std::string{kind}, [=, this](step_scope&) {
-    const auto state = cluster_.state_of(names_[node]);
-    const bool is_void = !state.running || (kind == "pause" && state.paused);
-    if (begins && !(is_shared_with_steps && is_void)) cluster_.journal.fault_begins(std::string{kind}, names_[node]);
-    if (!begins && !is_shared_with_steps) cluster_.journal.fault_ends(std::string{kind}, names_[node]);
+    if (!begins)
+      cluster_.journal.fault_ends(std::string{kind}, names_[node]);
+    else if (kind != "crash" || cluster_.state_of(names_[node]).running)
+      cluster_.journal.fault_begins(std::string{kind}, names_[node]);
     return ok();
   });
 }

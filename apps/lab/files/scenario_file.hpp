@@ -99,7 +99,6 @@ struct scenario_file {
   bool shapes_links = false;     ///< a step or the start shapes them
   bool has_spikes = false;       ///< of latency, on some of those links
   bool stores_content = false;   ///< a step does
-  bool has_own_echo = false;     ///< the sends of processes also call this engine, which released files rely on
   bool runs_commands = false;    ///< a step does
   milliseconds timeout{300'000}; ///< for the whole run
   milliseconds ready_timeout{30'000};        ///< for a node to be ready

@@ -5,6 +5,7 @@
 //   name()                  what a file calls it
 //   keys()                  its fields with their names in files; reading, writing and comparing follow from these
 //   perform(runner, action) its effect, if it is a fault
+//   run(runner)             its effect, if it is work
 //
 // It may also have these:
 //
@@ -25,6 +26,7 @@
 namespace hanse::sim {
 
 class fault_runner;
+class work_runner;
 
 inline constexpr std::uint32_t any_node = UINT32_MAX;
 
@@ -130,11 +132,12 @@ public:
 
   friend bool operator==(const action& a, const action& b);
 
-  /// Describes it in one line: "1234 crash core3, commits 2, down_ms 800".
+  /// Describes it in one line: "1234 pause core3, until_ms 2000".
   friend std::string describe(const action& a, const scenario& s);
 
 private:
   friend class fault_runner;
+  friend class work_runner;
 
   struct any_kind {
     virtual ~any_kind() = default;
@@ -143,6 +146,7 @@ private:
     virtual action_keys keys() = 0;
     virtual bool is_work() const = 0;
     virtual void perform(fault_runner& runner, const action& a) const = 0;
+    virtual void run(work_runner& runner) const = 0;
     virtual std::uint32_t node() const = 0;
     virtual time_ms end(time_ms at) const = 0;
     virtual time_ms over_ms(time_ms at, const scenario& s) const = 0;
@@ -167,6 +171,9 @@ private:
 
     void perform([[maybe_unused]] fault_runner& runner, [[maybe_unused]] const action& a) const override {
       if constexpr (is_fault) what.perform(runner, a);
+    }
+    void run([[maybe_unused]] work_runner& runner) const override {
+      if constexpr (!is_fault) what.run(runner);
     }
     std::uint32_t node() const override {
       if constexpr (requires { what.node; }) return what.node;

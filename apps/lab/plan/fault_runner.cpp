@@ -1,5 +1,7 @@
 #include "hanse/lab/plan/fault_runner.hpp"
 
+#include <ranges>
+
 namespace hanse::sim {
 namespace {
 
@@ -34,7 +36,49 @@ void fault_runner::heal() {
     for (const auto& action : take_all(healers_, node)) action();
     if (std::exchange(nodes_[node].paused_until, 0) != 0) update_pause(node);
   }
-  for (std::uint32_t node = 0; node < nodes_.size(); ++node) restart(node);
+  for (std::uint32_t node = 0; node < nodes_.size(); ++node) {
+    nodes_[node].down_until = 0;
+    restart_if_due(node);
+  }
+}
+
+// --- steps ---
+
+void fault_runner::hold(outage kind, std::uint32_t node, holder by) {
+  auto& n = nodes_[node];
+  if (kind == outage::pause) {
+    if (!stage.is_up(node)) return;
+    n.held_paused.insert(by);
+    return pause(node, 0);
+  }
+  if (n.held_down.empty()) begin_outage(kind == outage::crash ? "crash" : "stop", node);
+  if (kind == outage::stop && stage.is_up(node)) {
+    stage.shut_down(node);
+    n.is_down = false; // as in `reboot`
+    forget(node);
+    keep_down(node, 0);
+  }
+  reboot(node, 0);
+  n.held_down.insert(by);
+}
+
+void fault_runner::release(outage kind, std::uint32_t node, std::optional<holder> by) {
+  auto& holders = kind == outage::pause ? nodes_[node].held_paused : nodes_[node].held_down;
+  if (std::erase_if(holders, [by](holder h) { return h == by.value_or(h); }) == 0 || !holders.empty()) return;
+  if (kind == outage::pause) return update_pause(node);
+  keep_down(node, 0); // for as long as it takes to start
+  restart_if_due(node);
+}
+
+void fault_runner::split(const named_sides& sides, holder by) {
+  held_paths_.erase(by);
+  if (!sides.groups.empty()) held_paths_[by] = {std::make_shared<const blocked_paths>(sides)};
+  stage.hold_paths(held_paths_ | std::views::values | std::ranges::to<std::vector>());
+}
+
+void fault_runner::bounce(std::uint32_t node) {
+  reboot(node, 0);
+  restart_if_due(node);
 }
 
 // --- time ---
@@ -92,13 +136,12 @@ void fault_runner::keep_down(std::uint32_t node, time_ms down_ms) {
   down_ms += stage.draw_start_ms();
   n.is_down = true;
   n.down_until = std::max(n.down_until, stage.now() + down_ms);
-  after(down_ms, unless_stopped(node, [this, node] {
-          if (nodes_[node].down_until <= stage.now()) restart(node);
-        }));
+  after(down_ms, unless_stopped(node, [this, node] { restart_if_due(node); }));
 }
 
-void fault_runner::restart(std::uint32_t node) {
-  if (!std::exchange(nodes_[node].is_down, false)) return;
+void fault_runner::restart_if_due(std::uint32_t node) {
+  auto& n = nodes_[node];
+  if (n.down_until > stage.now() || !n.held_down.empty() || !std::exchange(n.is_down, false)) return;
   const auto kinds = take_all(outages_, node);
   stage.start(node);
   for (const auto kind : kinds) stage.note(kind, node, false);
@@ -121,7 +164,8 @@ void fault_runner::pause(std::uint32_t node, time_ms length) {
 }
 
 void fault_runner::update_pause(std::uint32_t node) {
-  if (nodes_[node].paused_until <= stage.now() && stage.resume(node)) stage.note("pause", node, false);
+  const auto& n = nodes_[node];
+  if (n.paused_until <= stage.now() && n.held_paused.empty() && stage.resume(node)) stage.note("pause", node, false);
 }
 
 } // namespace hanse::sim

@@ -1,15 +1,24 @@
 // The one runner of faults, for simulations, clusters of processes and tests in C++. They differ only in their stage.
 //
 // Invariants:
-// - Faults may overlap. A node stays down or paused until the last of them ends.
+// - Faults may overlap. A node stays down or paused until the last of them ends, also if a step holds it.
 // - When a node stops, that ends its pause, and whatever waited for its commits.
-// - After `heal`, all nodes run, their clocks are right, and messages pass.
+// - After `heal`, all nodes run, their clocks are right, and messages pass, except for what steps hold.
 #pragma once
 
 #include "hanse/lab/plan/counts.hpp"
 #include "hanse/lab/plan/timetable.hpp"
 
+#include <set>
+
 namespace hanse::sim {
+
+enum class outage : std::uint8_t { crash, stop, pause };
+
+/// Tells apart the faults of steps that overlap.
+enum class holder : std::uint64_t {
+  lasting, ///< of all steps without a length, whose fault another step ends
+};
 
 /// Not thread-safe. What it has left with its stage does nothing once the object is gone.
 class fault_runner {
@@ -36,6 +45,20 @@ public:
   void heal();
 
   const counts& happened() const noexcept { return happened_; } ///< the faults that have taken effect
+
+  // --- for steps, whose faults last until they are released ---
+
+  void hold(outage kind, std::uint32_t node, holder by); ///< a node that is down is not paused
+
+  /// Ends the outage of one holder, or else of all. A crash and a stop count as one kind.
+  void release(outage kind, std::uint32_t node, std::optional<holder> by);
+
+  const std::set<holder>& holders_of(std::uint32_t node) const { return nodes_[node].held_down; } ///< they keep it down
+
+  /// Begins a partition in place of the holder's last one. Without sides, it only ends that one.
+  void split(const named_sides& sides, holder by);
+
+  void bounce(std::uint32_t node); ///< crashes and starts a node, as `reboot` does, but needs no timer
 
   // --- for faults ---
 
@@ -66,19 +89,20 @@ public:
 
   // --- for the stage ---
 
-  bool will_restart(std::uint32_t node) const { return nodes_[node].is_down; }
+  bool is_down(std::uint32_t node) const { return nodes_[node].is_down; }
   std::uint64_t stops(std::uint32_t node) const { return nodes_[node].stops; }
-  void forget(std::uint32_t node);       ///< something else stops the node
-  void update_pause(std::uint32_t node); ///< resumes the node unless a fault keeps it paused
+  void forget(std::uint32_t node); ///< something else stops the node
 
 private:
   struct node_state {
     std::uint64_t stops = 0;
     bool is_down = false;
     time_ms paused_until = 0, down_until = 0;
+    std::set<holder> held_down = {}, held_paused = {};
   };
 
-  void restart(std::uint32_t node);
+  void restart_if_due(std::uint32_t node);
+  void update_pause(std::uint32_t node); ///< resumes the node unless a fault keeps it paused
 
   std::vector<node_state> nodes_;
   std::optional<timetable> timetable_;
@@ -88,6 +112,7 @@ private:
   std::multimap<std::uint32_t, callback> healers_;
   std::multimap<std::uint32_t, std::string_view> outages_; ///< the kinds that are open in the record
   std::map<std::pair<std::string_view, std::uint32_t>, std::optional<time_ms>> ends_;
+  std::map<holder, blockage> held_paths_;
   counts happened_;
   const std::shared_ptr<void> is_alive_ = std::make_shared<unit>();
 };

@@ -35,6 +35,7 @@ public:
 
   virtual bool is_up(std::uint32_t node) const = 0;
   virtual void crash(std::uint32_t node) = 0;
+  virtual void shut_down(std::uint32_t node) = 0; ///< in good order
   virtual void start(std::uint32_t node) = 0;
 
   virtual bool is_paused(std::uint32_t node) const = 0;
@@ -47,6 +48,7 @@ public:
   // --- the network ---
 
   virtual void block(const node_sides& sides, time_ms until, bool loses_messages) = 0;
+  virtual void hold_paths(std::vector<blockage> partitions) = 0; ///< replaces those of its last call
   virtual void disturb(const message_fault& fault, time_ms until) = 0;
 
   // --- the record ---

@@ -1,5 +1,4 @@
-// What the nodes of a scenario do. A simulation performs this in ../workload, and processes do in their agents and in
-// steps.
+// What the nodes of a scenario do. ../work/work_runner.cpp has the effects.
 #pragma once
 
 #include "hanse/lab/plan/action.hpp"
@@ -15,6 +14,7 @@ struct send_work {
   bool is_reliable = false;
 
   static std::string_view name() { return "send"; }
+  void run(work_runner& r) const;
   action_keys keys() {
     return {{"node", &node},
             {"to", &to},
@@ -30,6 +30,7 @@ struct enter_work {
   std::uint32_t node = 0;
 
   static std::string_view name() { return "enter"; }
+  void run(work_runner& r) const;
   action_keys keys() { return {{"node", &node}}; }
 };
 
@@ -38,6 +39,7 @@ struct leave_work {
   time_ms away_ms = 0; ///< it joins again after this time; 0: never
 
   static std::string_view name() { return "leave"; }
+  void run(work_runner& r) const;
   action_keys keys() { return {{"node", &node}, {"away_ms", &away_ms}}; }
 };
 
@@ -47,6 +49,7 @@ struct put_work {
   std::uint64_t key = 0;
 
   static std::string_view name() { return "put"; }
+  void run(work_runner& r) const;
   action_keys keys() { return {{"node", &node}, {"register", &key}}; }
 };
 
@@ -55,6 +58,7 @@ struct promote_work {
   std::uint64_t level = 0;
 
   static std::string_view name() { return "promote"; }
+  void run(work_runner& r) const;
   action_keys keys() { return {{"node", &node}, {"to", &member}, {"level", &level}}; }
 };
 
@@ -62,6 +66,7 @@ struct expel_work {
   std::uint32_t node = 0, member = 0;
 
   static std::string_view name() { return "expel"; }
+  void run(work_runner& r) const;
   action_keys keys() { return {{"node", &node}, {"to", &member}}; }
 };
 
@@ -72,6 +77,7 @@ struct publish_work {
   bool is_ordered = false;
 
   static std::string_view name() { return "publish"; }
+  void run(work_runner& r) const;
   action_keys keys() { return {{"node", &node}, {"topic", &topic}, {"bytes", &size}, {"ordered", &is_ordered}}; }
 };
 

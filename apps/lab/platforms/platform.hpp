@@ -1,5 +1,6 @@
 // Where the nodes of a cluster run. The runner knows nodes only through this interface. processes.hpp implements it for
-// this machine and for other hosts, and simulated_nodes.hpp for virtual time.
+// this machine and for other hosts, and simulated_nodes.hpp for virtual time. Crashes, pauses and partitions are no
+// part of it, because ../plan/fault_runner.hpp performs them on a stage.
 #pragma once
 
 #include "hanse/control/control_backend.hpp"
@@ -40,8 +41,7 @@ struct node_state {
   pid_t pid = 0;
   std::uint32_t starts = 0;
   bool running = false;
-  bool paused = false;       ///< so that it does not answer
-  bool will_restart = false; ///< it is down for the length of a simulated fault
+  bool paused = false; ///< so that it does not answer
 };
 
 /// Each node has a directory with its name in that of the cluster. Thread-safe after `prepare`.
@@ -79,9 +79,10 @@ public:
   virtual expected<unit> start_programs(const std::string& node, const std::vector<program_launch>& programs,
                                         step_scope& scope) = 0;
 
+  /// Waits for a node that a command makes end by itself. Errors: `timed_out`, `cancelled`.
+  virtual expected<unit> await_end(const std::string& /*node*/, step_scope&) { return ok(); }
+
   /// See the functions of `cluster` with these names.
-  virtual expected<unit> end(const std::string& node, int signal, step_scope& scope) = 0;
-  virtual void pause(const std::string& node, bool paused) = 0;
   virtual control_result ask(const std::string& node, nlohmann::json request, milliseconds timeout, int file,
                              step_scope& scope) = 0;
   virtual node_state state_of(const std::string& node) = 0;
@@ -89,7 +90,7 @@ public:
   /// Returns the path at which this machine reaches the control socket of a node.
   virtual std::filesystem::path socket_of(const std::string& node) const = 0;
 
-  /// Returns whether `block` may be called. If not, the note in `network` says why.
+  /// Returns whether paths can be blocked. If not, the note in `network` says why.
   virtual bool controls_network() const = 0;
 
   /// Shapes what arrives at a node from now on. Precondition: `network` has no note. Error: `io_error`.
@@ -97,10 +98,6 @@ public:
 
   /// Gives the links and disks that steps have changed their properties back.
   virtual expected<unit> undo_shapes() = 0;
-
-  /// Drops all packets between the sides of these partitions, and no others. Packets that are already on their way may
-  /// still arrive.
-  virtual expected<unit> block(const std::vector<sim::blockage>& partitions) = 0;
 
   /// See the functions of sim_network with these names. The reader refuses their steps for a platform without NATs.
   virtual void set_nat(const std::string& /*node*/, bool /*is_behind*/) {}

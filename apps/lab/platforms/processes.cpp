@@ -19,8 +19,8 @@
 //
 // - Invariants are checked after the work and after the last step, from each node's file `NODE.testimony`.
 // - A fault may hit a node while it shuts down. A simulation treats such a node as down.
-// - All members enter a domain before the work begins, and a liar has entered before it lies. The work becomes steps,
-//   which may fail under faults. `domain_check` and `topic_check` judge it.
+// - All members enter a domain before the work begins, and a liar has entered before it lies. The work comes from
+//   outside, and may fail under faults. `domain_check` and `topic_check` judge it.
 // - Faults of messages begin and end up to 100 ms late. Faults of disks act just before the real commit.
 // - A twin crashes with its node, and a program has no twin.
 // - A link's rate limits only what arrives.
@@ -264,6 +264,8 @@ expected<unit> local_processes::end(const std::string& name, int signal, step_sc
   {
     std::lock_guard lock{n.mutex};
     if (!n.process) return error{errc::not_found, name + " is not running"};
+    if (signal != 0 && n.disk == disk_state::good && n.process->ended() && std::exchange(n.wanted, false))
+      return note_end(*n.process, {errc::unreachable, name + " " + n.process->how_it_ended() + " by itself"});
     may_fail = !std::exchange(n.wanted, false) || may_fail; // it may be ending by itself already
     n.process->signal(SIGCONT);                             // a paused process must resume to end
     if (signal == SIGKILL) journal_->may_have_lost_events(name);

@@ -21,8 +21,7 @@ public:
                        step_scope& scope) override;
   expected<unit> start_programs(const std::string& name, const std::vector<program_launch>& programs,
                                 step_scope& scope) override;
-  expected<unit> end(const std::string& name, int signal, step_scope& scope) override;
-  void pause(const std::string& name, bool paused) override;
+  expected<unit> await_end(const std::string& name, step_scope& scope) override { return end(name, 0, scope); }
   control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,
                      step_scope& scope) override;
   node_state state_of(const std::string& name) override;
@@ -30,11 +29,18 @@ public:
   bool controls_network() const override { return namespaces_ || links_; }
   expected<unit> shape(const std::string& name, const sim_path& path) override;
   expected<unit> undo_shapes() override;
-  expected<unit> block(const std::vector<sim::blockage>& partitions) override;
   expected<unit> set_commit_time(const std::string& name, time_ms ms) override;
   judged<unit> check_alive(milliseconds grace, step_scope& scope) override;
   void stop_all() override;
   void keep_running() override;
+
+  /// Ends a node with SIGKILL or SIGTERM. After SIGTERM it must exit cleanly.
+  expected<unit> end(const std::string& name, int signal, step_scope& scope);
+  void pause(const std::string& name, bool paused);
+
+  /// Drops all packets between the sides of these partitions, and no others. Packets that are already on their way may
+  /// still arrive.
+  expected<unit> block(const std::vector<sim::blockage>& partitions);
 
   /// Makes a node's clock wrong from its next start on.
   void set_clock(const std::string& name, std::int64_t ahead_ms);

@@ -60,8 +60,8 @@ void run_journal::fault_ends(const std::string& kind, const std::string& place) 
 
 void run_journal::keep_down(const std::string& node) {
   std::lock_guard lock{mutex_};
-  for (auto [open, end] = open_faults_.equal_range({"crash", node}); open != end; ++open)
-    history_.faults[open->second].stays = true;
+  for (const auto& [kind_and_place, index] : open_faults_)
+    if (kind_and_place.second == node) history_.faults[index].stays = true;
 }
 
 std::vector<fault_span> run_journal::faults() const {

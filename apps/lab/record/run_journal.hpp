@@ -138,7 +138,7 @@ public:
   void add_load(steady_time begin, steady_time end);
   void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
   void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
-  void keep_down(const std::string& node);                            ///< says that its present crash stays
+  void keep_down(const std::string& node);                            ///< says that its present faults stay
   std::vector<fault_span> faults() const;
 
   /// Returns when the last fault ended, or else when the work began. Returns nothing while a fault lasts that does

@@ -297,12 +297,8 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
     auto [overrides, engines] = read_node_settings(n);
     check_programs(n, names.is_simulated);
     engines.insert(engines.end(), defaults.second.begin(), defaults.second.end());
-    const auto echo = std::find_if(engines.begin(), engines.end(),
-                                   [](const json& e) { return e.is_object() && e.value("name", json()) == "echo"; });
-    if (echo != engines.end())
-      f.has_own_echo |= echo->value("type", json()) != "echo";
-    else if (sends)
-      engines.push_back({{"name", "echo"}, {"type", "echo"}});
+    const auto is_echo = [](const json& e) { return e.is_object() && e.value("name", json()) == "echo"; };
+    if (sends && std::ranges::none_of(engines, is_echo)) engines.push_back({{"name", "echo"}, {"type", "echo"}});
     // The nodes of a group differ only in their names, so the one with the longest name stands for all.
     const auto end = name + (group++)->count;
     const auto& longest = *(end - 1);

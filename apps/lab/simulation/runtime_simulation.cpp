@@ -92,8 +92,7 @@ public:
       const auto& name = names_[node];
       const std::string kind{what};
       if (journal_ && begins) journal_->fault_begins(kind, name);
-      if (journal_ && !begins && (kind != "crash" || hosts_.empty() || hosts_.at(name).is_wanted))
-        journal_->fault_ends(kind, name);
+      if (journal_ && !begins) journal_->fault_ends(kind, name);
     };
     stage_.has_program = [this](std::uint32_t node) {
       return !hosts_.empty() && !hosts_.at(names_[node]).programs.empty();
@@ -116,7 +115,10 @@ public:
     controls_.detach();
     stage_.stop();
     switches_.clear();
-    for (auto& [name, h] : hosts_) switch_off(name, true);
+    for (auto& [name, h] : hosts_) {
+      if (!is_twin(name)) stage_.runner.forget(h.index);
+      shut_down(name, h, true);
+    }
     current_crash_witness = nullptr;
     internal::skips_syncs = false;
   }
@@ -144,12 +146,11 @@ public:
     const auto start_ms = node_start_ms.min + random().below(node_start_ms.max - node_start_ms.min + 1);
     // The first starts all count from the beginning, so that they take the same time for any number of nodes.
     wait([] { return false; }, (h.starts == 0 ? steady_time{} : now()) + milliseconds{start_ms});
-    if (!wait([&] { return !stage_.runner.will_restart(h.index) && have_switched(); }, scope.deadline))
+    if (!wait([&] { return !stage_.runner.is_down(h.index) && have_switched(); }, scope.deadline))
       return error{errc::timed_out, name + " is down for a fault"};
     {
       std::lock_guard lock{h.changing};
       if (h.backend) return error{errc::already_exists, name + " is running"};
-      h.is_wanted = true;
       HANSE_CHECK(boot(name, h));
     }
     if (const auto twin = test::twin_name(name); world_.faulty().has_twin(name) && !hosts_.contains(twin)) {
@@ -179,17 +180,19 @@ public:
     return await_programs(name, scope);
   }
 
-  expected<unit> end(const std::string& name, int signal, step_scope&) override {
-    switch_off(name, signal == SIGKILL);
-    return ok();
+  expected<unit> direct(std::uint32_t node, const fault_order& order, step_scope& scope) override {
+    order(stage_.runner);
+    if (node == sim::any_node) return ok();
+    const auto& name = names_[node];
+    const auto& h = hosts_.at(name);
+    wait([&] { return world_.is_paused(name) || (h.switches == 0 && (world_.has_power(name) || !h.backend)); });
+    HANSE_CHECK(restarted_);
+    return world_.is_paused(name) ? ok() : await_programs(name, scope);
   }
-
-  void pause(const std::string& name, bool paused) override { stage_.hold(hosts_.at(name).index, paused); }
 
   node_state state_of(const std::string& name) override {
     const auto& h = hosts_.at(name);
-    const auto is_running = h.is_wanted && h.backend && world_.has_power(name);
-    return {0, h.starts, is_running, world_.is_paused(name), h.is_wanted && !is_running};
+    return {0, h.starts, h.backend && world_.has_power(name), world_.is_paused(name)};
   }
 
   std::filesystem::path socket_of(const std::string& name) const override {
@@ -235,11 +238,6 @@ public:
   }
 
   bool controls_network() const override { return true; }
-
-  expected<unit> block(const std::vector<sim::blockage>& partitions) override {
-    stage_.hold_paths(partitions);
-    return ok();
-  }
 
   void set_nat(const std::string& name, bool is_behind) override { world_.network().set_nat(name, is_behind); }
 
@@ -314,20 +312,16 @@ public:
       return ok();
     };
     for (const auto member : members) { // introducers that enter at the same time would each found an instance
-      run_.node(member).act({0, sim::enter_work{member}});
+      sim::enter_work{member}.run(run_.state().work);
       if (d.introduces(member)) HANSE_CHECK(agree());
     }
     HANSE_CHECK(agree());
-    judged_domain made{d.owner, d.advert, d.keys, d.wrong_keys, {}};
+    judged_domain made{run_.state().work, d.owner, d.advert, d.keys, d.wrong_keys, {}};
     for (const auto& topic : d.topics) made.topics.push_back(topic.value.topic);
     return made;
   }
 
-  void foresee(const sim::action& a) override {
-    if (!run_.is_dismissed()) run_.node(a.node()).foresee(a);
-  }
-
-  step_result perform_schedule(const std::vector<scenario_step>&, step_scope& scope) override {
+  step_result perform_schedule(step_scope& scope) override {
     run_.begin();
     const auto is_cut_short = [&] { return run_.verdict() || !restarted_ || scope.abort.is_set(); };
     const auto is_in_time = wait([&] { return !run_.has_faults_left() || is_cut_short(); }, scope.deadline);
@@ -391,15 +385,17 @@ private:
     simulated_engines engines;
     task_mutex changing;                   ///< held while the node starts or ends
     std::shared_ptr<node_backend> backend; ///< null unless it runs; each request holds a copy
-    bool is_wanted = false;                ///< by the steps; then it starts again after a fault
+    std::uint32_t switches = 0;            ///< tasks that end or start it
     std::vector<program_launch> launches;
     std::list<simulated_program> programs; ///< they end before the backend
   };
 
   test::node_switches switches() {
     if (plan_.nodes.empty()) return {};
-    return {[this](std::uint32_t node) { switch_node(names_[node], false); },
-            [this](std::uint32_t node) { switch_node(names_[node], true); }};
+    const auto by = [this](void (simulation::*change)(const std::string&, host&)) {
+      return [this, change](std::uint32_t node) { switch_node(names_[node], change); };
+    };
+    return {by(&simulation::crash_node), by(&simulation::restart_node), by(&simulation::stop_node)};
   }
 
   expected<unit> verdict() {
@@ -417,15 +413,6 @@ private:
   bool is_judged(const std::string& name) { return !run_.is_dismissed() && !is_twin(name); }
   bool is_experiment() const { return (journal_ && journal_->is_measured()) || !plan_.figures.empty(); }
   bool have_switched() const { return std::ranges::all_of(switches_, &task::has_ended); }
-
-  void switch_off(const std::string& name, bool crashes) {
-    auto& h = hosts_.at(name);
-    h.is_wanted = false;
-    std::lock_guard lock{h.changing};
-    if (!crashes) return stage_.spare_during(h.index, [&] { shut_down(name, h, false); });
-    if (!is_twin(name)) stage_.runner.forget(h.index);
-    shut_down(name, h, true);
-  }
 
   static std::uint64_t bytes_sent_by(node_backend& backend) {
     return backend.own_node().services().counters.bytes_sent.value;
@@ -590,19 +577,35 @@ private:
   }
 
   /// Ends or starts a node for the stage. That takes a task, because the stage calls while the world runs.
-  void switch_node(const std::string& name, bool is_on) {
+  void switch_node(const std::string& name, void (simulation::*change)(const std::string&, host&)) {
     if (reports_.is_closing) return;
-    switches_.emplace_back([this, name, is_on] {
+    auto& h = hosts_.at(name);
+    ++h.switches;
+    switches_.emplace_back([this, name, &h, change] {
       switches_.remove_if([](const task& t) { return t.has_ended(); }); // here, so that no task waits for itself
-      auto& h = hosts_.at(name);
-      std::unique_lock lock{h.changing};
-      if (!is_on) return shut_down(name, h, true);
-      if (!h.is_wanted || h.backend || !restarted_) return;
-      auto started = boot(name, h);
-      lock.unlock(); // the next fault may end the node while it is called
-      if (started && after_restart) started = finish_restart(name);
-      if (restarted_) restarted_ = std::move(started);
+      (this->*change)(name, h);
+      --h.switches;
     });
+  }
+
+  void crash_node(const std::string& name, host& h) {
+    const std::lock_guard lock{h.changing};
+    shut_down(name, h, true);
+  }
+
+  void stop_node(const std::string& name, host& h) {
+    const std::lock_guard lock{h.changing};
+    shut_down(name, h, false);
+    stage_.has_shut_down(h.index);
+  }
+
+  void restart_node(const std::string& name, host& h) {
+    std::unique_lock lock{h.changing};
+    if (h.starts == 0 || h.backend || !restarted_) return; // a node that joins late waits for its step
+    auto started = boot(name, h);
+    lock.unlock(); // the next fault may end the node while it is called
+    if (started && after_restart) started = finish_restart(name);
+    if (restarted_) restarted_ = std::move(started);
   }
 
   expected<unit> finish_restart(const std::string& name) {

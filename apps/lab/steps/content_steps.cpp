@@ -115,12 +115,12 @@ step_action content_get(step_reader& r) {
     }};
     const auto file = w.nodes.directory() / (file_name_part(content) + "." + node);
     const auto received = receive(c, from.get(), file, w, [&]() -> expected<unit> {
-      for (const auto& n : victims) HANSE_CHECK(w.nodes.end(n, SIGKILL, w.scope));
+      for (const auto& n : victims) HANSE_CHECK(w.nodes.hold(sim::outage::crash, n, w.scope));
       return ok();
     });
     if (!received) from.reset(); // the node's next write fails, which ends the getter
     getter.reset();
-    for (const auto& n : victims) HANSE_CHECK(w.nodes.start(n, w.scope));
+    for (const auto& n : victims) HANSE_CHECK(w.nodes.release(sim::outage::crash, n, w.scope));
     if (!received) return received.error();
     if (!answer) return answer.error();
     HANSE_TRY(const auto hash, hash_file(file));

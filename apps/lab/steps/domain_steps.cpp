@@ -5,6 +5,7 @@
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/domains/config/domain_advert.hpp"
 #include "hanse/domains/config/psk.hpp"
+#include "hanse/lab/work/work_runner.hpp"
 #include "hanse/node/config/domain_file.hpp"
 #include "hanse/text/quoting.hpp"
 #include "hanse/text/text_file.hpp"
@@ -129,57 +130,76 @@ expected<cluster_domain> with_new_invitation(step_work& w, cluster_domain domain
   return errc::not_found;
 }
 
-/// Makes nodes join, and waits until they are members, or refused as expected.
+struct join_options {
+  std::string instance = {}, expect_error = {};
+  bool wrong_key = false;
+};
+
+expected<unit> join_once(const cluster_domain& domain, const std::string& node, const join_options& how, step_work& w) {
+  const auto& [instance, expect_error, wrong_key] = how;
+  domain_enter_request request{{domain.ticket}, instance};
+  if (!domain.key_file.empty()) {
+    HANSE_TRY(request.key_file,
+              w.nodes.platform().send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
+  }
+  if (domain.work && expect_error.empty()) domain.work->will_enter(w.nodes.number_of(node));
+  HANSE_CHECK(w.nodes.ask(node, request, w.scope));
+  return wait_until(w, [&]() -> expected<std::string> {
+    HANSE_TRY(const auto status, status_of(w, node, domain));
+    const auto& role = status.role;
+    if (role == "member" && status.members > 0) return std::string{};
+    if (role == "outside" && status.why) return error{errc_of(status.why->code), status.why->detail};
+    // After a refusal, the node tries again if another introducer did not answer.
+    if (status.join && !expect_error.empty())
+      for (const auto& t : status.join->tries)
+        if (t.why && t.why->starts_with(expect_error)) return error{errc_of(expect_error), *t.why};
+    if (role == "member") return node + " was admitted to " + status.name + ", but has not got the list of members";
+    return node + " is " + role + " of " + status.name;
+  });
+}
+
+/// Makes a node join, and waits until it is a member, or refused as expected.
+expected<unit> join_as_expected(const cluster_domain& domain, const std::string& node, const join_options& how,
+                                step_work& w) {
+  const auto& expect_error = how.expect_error;
+  auto joined = join_once(domain, node, how, w);
+  if (joined.code() == errc::bad_proof && !how.wrong_key && expect_error.empty())
+    if (const auto renewed = with_new_invitation(w, domain)) joined = join_once(*renewed, node, how, w);
+  if (!joined && (expect_error.empty() || to_string(joined.code()) != expect_error)) return joined.error();
+  if (expect_error.empty()) return ok();
+  if (joined) return error{errc::bad_value, node + " joined; expected the error " + expect_error};
+  // The node may still be asking other introducers.
+  (void)w.nodes.ask(node, domain_leave_request{domain.identity}, w.scope);
+  return ok();
+}
+
 step_action domain_join(step_reader& r) {
   const auto name = r.domain();
   const auto nodes = r.required_nodes();
-  const auto instance = r.in.text("instance"), expect_error = r.in.text("expect_error");
-  const auto wrong_key = r.in.flag("wrong_key");
-  const auto join = [=](step_work& w, const std::string& node, const cluster_domain& domain) -> expected<unit> {
-    domain_enter_request request{{domain.ticket}, instance};
-    if (!domain.key_file.empty()) {
-      HANSE_TRY(request.key_file,
-                w.nodes.platform().send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
-    }
-    if (domain.is_judged && expect_error.empty()) w.nodes.work->foresee({0, sim::enter_work{w.nodes.number_of(node)}});
-    HANSE_CHECK(w.nodes.ask(node, request, w.scope));
-    return wait_until(w, [&]() -> expected<std::string> {
-      HANSE_TRY(const auto status, status_of(w, node, domain));
-      const auto& role = status.role;
-      if (role == "member" && status.members > 0) return std::string{};
-      if (role == "outside" && status.why) return error{errc_of(status.why->code), status.why->detail};
-      // After a refusal, the node tries again if another introducer did not answer.
-      if (status.join && !expect_error.empty())
-        for (const auto& t : status.join->tries)
-          if (t.why && t.why->starts_with(expect_error)) return error{errc_of(expect_error), *t.why};
-      if (role == "member") return node + " was admitted to " + name + ", but has not got the list of members";
-      return node + " is " + role + " of " + name;
-    });
-  };
+  const join_options how{r.in.text("instance"), r.in.text("expect_error"), r.in.flag("wrong_key")};
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
-    const auto join_as_expected = [&](const std::string& node) -> expected<unit> {
-      auto joined = join(w, node, domain);
-      if (joined.code() == errc::bad_proof && !wrong_key && expect_error.empty())
-        if (const auto renewed = with_new_invitation(w, domain)) joined = join(w, node, *renewed);
-      if (!joined && (expect_error.empty() || to_string(joined.code()) != expect_error)) return joined.error();
-      if (expect_error.empty()) return ok();
-      if (joined) return error{errc::bad_value, node + " joined; expected the error " + expect_error};
-      // The node may still be asking other introducers.
-      (void)w.nodes.ask(node, domain_leave_request{domain.identity}, w.scope);
-      return ok();
-    };
     std::vector<std::string> others;
     for (const auto& node : nodes) { // introducers that join at the same time would each found an instance
       if (domain.introducers.contains(node))
-        HANSE_CHECK(join_as_expected(node));
+        HANSE_CHECK(join_as_expected(domain, node, how, w));
       else
         others.push_back(node);
     }
-    HANSE_CHECK(
-        run_in_parallel(others.size(), nodes_at_once, [&](std::size_t i) { return join_as_expected(others[i]); }));
-    return step_outcome{nodes.size(), joined(nodes) + (expect_error.empty() ? "" : " refused: " + expect_error)};
+    HANSE_CHECK(run_in_parallel(others.size(), nodes_at_once,
+                                [&](std::size_t i) { return join_as_expected(domain, others[i], how, w); }));
+    return step_outcome{nodes.size(),
+                        joined(nodes) + (how.expect_error.empty() ? "" : " refused: " + how.expect_error)};
   };
+}
+
+/// A node that has just started writes once others have confirmed its newest block.
+expected<unit> change_domain(const std::string& node, const nlohmann::json& request, step_work& w) {
+  return wait_until(w, [&]() -> expected<std::string> {
+    const auto done = w.nodes.ask(node, request, w.scope);
+    if (!done && done.code() != errc::timed_out && done.code() != errc::in_doubt) return done.error();
+    return done ? "" : to_string(done.error());
+  });
 }
 
 /// Makes a node do one thing in a domain: put a value, promote or expel a member, or leave.
@@ -190,34 +210,17 @@ step_action domain_do(step_reader& r) {
   const auto level = action == "promote" ? r.in.count("level", 1, 254, 10) : 0;
   const auto key = action == "put" ? r.in.required_text("key") : "";
   const auto value = action == "put" ? r.in.required_text("value") : "";
-  const auto request_in = [=](step_work& w, const std::string& domain) -> control_result {
-    // A scenario may well want to strand events.
-    if (action == "leave") return request_message(domain_leave_request{.domain = domain, .force = true});
-    if (action == "put") {
-      HANSE_TRY(const auto filled_key, w.nodes.fill_text(key, w.scope));
-      HANSE_TRY(const auto filled_value, w.nodes.fill_text(value, w.scope));
-      return request_message(domain_set_request{domain, {filled_key, filled_value}});
-    }
-    HANSE_TRY(const auto id, w.nodes.identity_of({member, ""}, w.scope));
-    // Only the domain changes, so that the load of a scenario goes on.
-    if (action == "expel")
-      return request_message(domain_expel_request{{.domain = domain, .member = id, .keep_added = true}});
-    return request_message(domain_promote_request{domain, id, level});
+  const auto change = [=](const cluster_domain& domain, step_work& w) -> expected<unit> {
+    if (action == "leave") return leave_domain(domain, node, w);
+    if (action == "expel") return expel_member(domain, node, member, w);
+    if (action == "promote") return promote_member(domain, node, member, level, w);
+    HANSE_TRY(const auto filled_key, w.nodes.fill_text(key, w.scope));
+    HANSE_TRY(const auto filled_value, w.nodes.fill_text(value, w.scope));
+    return change_domain(node, request_message(domain_set_request{domain.identity, {filled_key, filled_value}}), w);
   };
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
-    HANSE_TRY(auto request, request_in(w, domain.identity));
-    if (const auto doer = w.nodes.number_of(node); domain.is_judged) {
-      if (action == "leave") w.nodes.work->foresee({0, sim::leave_work{doer}});
-      if (action == "expel") w.nodes.work->foresee({0, sim::expel_work{doer, w.nodes.number_of(member)}});
-      if (action == "promote") w.nodes.work->foresee({0, sim::promote_work{doer, w.nodes.number_of(member), level}});
-    }
-    // A node that has just started writes once others have confirmed its newest block.
-    HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-      const auto done = w.nodes.ask(node, request, w.scope);
-      if (!done && done.code() != errc::timed_out && done.code() != errc::in_doubt) return done.error();
-      return done ? "" : to_string(done.error());
-    }));
+    HANSE_CHECK(change(domain, w));
     return step_outcome{1, node + ": " + action + " " + key + member};
   };
 }
@@ -250,6 +253,36 @@ step_action domain_check(step_reader& r) {
 
 } // namespace
 
+expected<unit> rejoin_domain(const std::string& domain, const std::string& node, step_work& w) {
+  HANSE_TRY(const auto found, w.nodes.domains.get(domain));
+  return wait_until(w, [&]() -> expected<std::string> {
+    const auto joined = join_as_expected(found, node, {}, w);
+    return joined ? "" : to_string(joined.error());
+  });
+}
+
+/// A scenario may well want to strand events.
+expected<unit> leave_domain(const cluster_domain& domain, const std::string& node, step_work& w) {
+  if (domain.work) domain.work->will_leave(w.nodes.number_of(node));
+  return change_domain(node, request_message(domain_leave_request{.domain = domain.identity, .force = true}), w);
+}
+
+/// Only the domain changes, so that the load of a scenario goes on.
+expected<unit> expel_member(const cluster_domain& domain, const std::string& node, const std::string& member,
+                            step_work& w) {
+  HANSE_TRY(const auto id, w.nodes.identity_of({member, ""}, w.scope));
+  if (domain.work) domain.work->will_expel(w.nodes.number_of(member));
+  const domain_expel_request request{{.domain = domain.identity, .member = id, .keep_added = true}};
+  return change_domain(node, request_message(request), w);
+}
+
+expected<unit> promote_member(const cluster_domain& domain, const std::string& node, const std::string& member,
+                              std::uint32_t level, step_work& w) {
+  HANSE_TRY(const auto id, w.nodes.identity_of({member, ""}, w.scope));
+  if (domain.work) domain.work->will_promote(w.nodes.number_of(member));
+  return change_domain(node, request_message(domain_promote_request{domain.identity, id, level}), w);
+}
+
 scenario_step offer_domain(const sim::scenario& s, std::vector<std::uint32_t> members) {
   scenario_step step{"open the domain", "domain_create"};
   step.timeout *= patience_for(s.node_count());
@@ -258,7 +291,7 @@ scenario_step offer_domain(const sim::scenario& s, std::vector<std::uint32_t> me
     const auto& name = s.domain->name;
     cluster_domain d;
     d.owner = std::make_shared<const key_pair>(made.owner);
-    d.is_judged = true;
+    d.work = &made.runner;
     const auto all = domain_nodes(s);
     for (std::uint32_t i = 0; i < s.domain->introducers; ++i) d.introducers.insert(node_name(s, all[i]));
     if (s.domain->psk) {

@@ -13,8 +13,8 @@ namespace {
 
 using node_groups = std::vector<std::vector<std::string>>;
 
-/// Begins a partition. `name` identifies the partition, so that overlapping_faults::split can end it later.
-using partition_maker = std::function<step_result(const std::string& name, step_work&)>;
+/// Begins a partition, which its holder can end later.
+using partition_maker = std::function<step_result(sim::holder, step_work&)>;
 
 void check_network(step_reader& r) {
   if (r.names.network == network_kind::loopback)
@@ -96,9 +96,9 @@ partition_maker read_shape(step_reader& r) {
   if (r.names.nodes.size() < sim::nodes_needed(mode))
     r.in.problem("mode", "this shape needs at least " + std::to_string(sim::nodes_needed(mode)) + " nodes");
   const auto place = r.in.has("node") ? r.place_to_choose("node") : endpoint{"*"};
-  return [=](const std::string& name, step_work& w) -> step_result {
+  return [=](sim::holder by, step_work& w) -> step_result {
     HANSE_TRY(const auto subject, w.nodes.choose(place, w.scope));
-    HANSE_CHECK(w.nodes.faults.split(name, w.nodes.partition_around(subject.node, mode)));
+    HANSE_CHECK(w.nodes.split(w.nodes.partition_around(subject.node, mode), w.scope, by));
     step_outcome outcome;
     outcome.detail = word + " around " + subject.node;
     return outcome;
@@ -109,13 +109,13 @@ partition_maker read_sides(step_reader& r) {
   const auto named = read_groups(r);
   check_groups(r, named);
   const auto one_way = r.in.flag("one_way");
-  return [=, all = r.names.nodes](const std::string& name, step_work& w) -> step_result {
+  return [=, all = r.names.nodes](sim::holder by, step_work& w) -> step_result {
     sim::named_sides sides{.one_way = one_way};
     for (const auto& group : named) {
       HANSE_TRY(sides.groups.emplace_back(), choose_nodes(group, w));
     }
     add_remaining_nodes(sides.groups, all);
-    HANSE_CHECK(w.nodes.faults.split(name, sides));
+    HANSE_CHECK(w.nodes.split(sides, w.scope, by));
     return step_outcome{one_way ? 1 : sides.groups.size(), in_words(sides)};
   };
 }
@@ -126,12 +126,12 @@ step_action partition(step_reader& r) {
   const auto begin = r.in.has("mode") ? read_shape(r) : read_sides(r);
   const auto length = r.length();
   return on_network([=](step_work& w) -> step_result {
-    if (length.count() == 0) return begin(steps_partition, w);
-    const auto name = w.nodes.faults.new_name();
-    auto outcome = begin(name, w);
+    if (length.count() == 0) return begin(sim::holder::lasting, w);
+    const auto by = w.nodes.new_holder();
+    auto outcome = begin(by, w);
     if (!outcome) return outcome;
     const auto waited = wait_for(length, w);
-    HANSE_CHECK(w.nodes.faults.split(name, {}));
+    HANSE_CHECK(w.nodes.split({}, w.scope, by));
     HANSE_CHECK(waited);
     return outcome;
   });
@@ -140,7 +140,7 @@ step_action partition(step_reader& r) {
 step_action heal(step_reader& r) {
   check_network(r);
   return on_network([](step_work& w) -> step_result {
-    HANSE_CHECK(w.nodes.faults.split(steps_partition, {}));
+    HANSE_CHECK(w.nodes.split({}, w.scope));
     return step_outcome{1, "all reach all"};
   });
 }
@@ -149,11 +149,10 @@ step_action heal(step_reader& r) {
 template <class F>
 step_action at_nats(step_reader& r, F act) {
   if (!r.names.is_simulated) r.in.problem("do", "only the simulator has NATs; use `hanse sim run`");
-  return [act, names = r.required_nodes(true)](step_work& w) -> step_result {
-    HANSE_TRY(const auto nodes, choose_nodes(names, w));
-    for (const auto& node : nodes) act(w.nodes, node);
-    return step_outcome{nodes.size(), joined(nodes)};
-  };
+  return at_nodes(r, [act](const std::string& node, step_work& w) {
+    act(w.nodes, node);
+    return ok();
+  });
 }
 
 step_action set_nat(step_reader& r) {

@@ -87,43 +87,56 @@ step_action add(step_reader& r) {
   };
 }
 
-step_action process(step_reader& r) {
-  const auto action = r.step.kind;
-  const auto names = r.required_nodes(true);
-  const auto length = action == "restart" || action == "resume" ? milliseconds{0} : r.length();
-  const auto kind = action == "kill" ? outage_kind::crash : action == "stop" ? outage_kind::stop : outage_kind::pause;
-  const bool stays = action == "kill" && r.in.flag("stays");
+/// Begins an outage, waits, and ends it.
+expected<unit> outage_for(milliseconds length, sim::outage kind, const std::vector<std::string>& nodes, step_work& w) {
+  const auto by = w.nodes.new_holder();
+  for (const auto& node : nodes) HANSE_CHECK(w.nodes.hold(kind, node, w.scope, by));
+  HANSE_CHECK(wait_for(length, w));
+  for (const auto& node : nodes) {
+    HANSE_CHECK(w.nodes.release(kind, node, w.scope, by));
+    w.nodes.renew_tickets(node, w.scope);
+  }
+  return ok();
+}
+
+template <sim::outage Kind>
+step_action take_out(step_reader& r) {
+  const auto length = r.length();
+  const bool stays = Kind == sim::outage::crash && r.in.flag("stays");
   if (stays && length.count() > 0) r.in.problem("stays", R"(this and "length_ms" exclude each other)");
-  return [=](step_work& w) -> step_result {
-    HANSE_TRY(const auto nodes, choose_nodes(names, w));
-    if (length.count() > 0) {
-      HANSE_CHECK(outage_for(length, kind, nodes, w));
-      return step_outcome{nodes.size(), joined(nodes)};
-    }
-    for (const auto& node : nodes) {
-      const auto done = action == "kill"     ? w.nodes.end(node, SIGKILL, w.scope)
-                        : action == "pause"  ? w.nodes.pause(node, true, w.scope)
-                        : action == "resume" ? w.nodes.pause(node, false, w.scope)
-                                             : w.nodes.end(node, SIGTERM, w.scope);
-      // A node that was killed or stopped before is simply started.
-      const auto restarts = action == "restart" && (done || done.error() == errc::not_found);
-      if (!done && !restarts) return done.error();
-      if (restarts) HANSE_CHECK(w.nodes.start(node, w.scope));
+  if (length.count() == 0)
+    return at_nodes(r, [=](const std::string& node, step_work& w) -> expected<unit> {
+      HANSE_CHECK(w.nodes.hold(Kind, node, w.scope));
       if (stays) w.nodes.journal.keep_down(node);
-    }
+      return ok();
+    });
+  return [length, names = r.required_nodes(true)](step_work& w) -> step_result {
+    HANSE_TRY(const auto nodes, choose_nodes(names, w));
+    HANSE_CHECK(outage_for(length, Kind, nodes, w));
     return step_outcome{nodes.size(), joined(nodes)};
   };
 }
 
+step_action restart_nodes(step_reader& r) {
+  return at_nodes(r, [](const std::string& node, step_work& w) -> expected<unit> {
+    const auto state = w.nodes.state_of(node);
+    if (state.starts == 0) return w.nodes.start(node, w.scope);
+    if (state.running) HANSE_CHECK(w.nodes.hold(sim::outage::stop, node, w.scope));
+    return w.nodes.release(sim::outage::stop, node, w.scope);
+  });
+}
+
+step_action resume_nodes(step_reader& r) {
+  return at_nodes(
+      r, [](const std::string& node, step_work& w) { return w.nodes.release(sim::outage::pause, node, w.scope); });
+}
+
 step_action shape_disk(step_reader& r) {
-  const auto names = r.required_nodes(true);
   r.in.require("commit_ms", "how long a commit takes");
   const auto commit_ms = r.in.number("commit_ms", 0, 60'000, 0);
-  return [=](step_work& w) -> step_result {
-    HANSE_TRY(const auto nodes, choose_nodes(names, w));
-    for (const auto& node : nodes) HANSE_CHECK(w.nodes.platform().set_commit_time(node, commit_ms));
-    return step_outcome{nodes.size(), joined(nodes)};
-  };
+  return at_nodes(r, [commit_ms](const std::string& node, step_work& w) {
+    return w.nodes.platform().set_commit_time(node, commit_ms);
+  });
 }
 
 step_action move_engine(step_reader& r) {
@@ -231,8 +244,9 @@ step_action run_command(step_reader& r) {
     if (!said) return error{said.code(), printable(command.get<std::string>(), 120) + ": " + said.error().detail};
     if (!may_end.empty()) {
       w.scope.involve(may_end);
-      if (const auto ended = w.nodes.end(may_end, 0, ending); !ended && ended.code() != errc::timed_out)
-        return ended.error();
+      auto ended = w.nodes.platform().await_end(may_end, ending);
+      if (ended) ended = w.nodes.hold(sim::outage::crash, may_end, w.scope); // so that no fault starts it
+      if (!ended && ended.code() != errc::timed_out && ended.code() != errc::not_found) return ended.error();
     }
     return step_outcome{1, printable(said->out + said->errors, 120)};
   };
@@ -264,26 +278,14 @@ scenario_step link_contacts(const scenario_file& f) {
   return step;
 }
 
-expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w) {
-  auto done = ok();
-  const auto keep_first_error = [&](expected<unit> result) {
-    if (done) done = std::move(result);
-  };
-  for (const auto& node : nodes) keep_first_error(w.nodes.faults.begin_outage(kind, node, w.scope));
-  if (done) done = wait_for(length, w);
-  if (w.scope.abort.is_set()) return errc::cancelled;
-  for (const auto& node : nodes) keep_first_error(w.nodes.faults.end_outage(kind, node, w.scope));
-  return done;
-}
-
 step_kinds node_steps() {
   return {{"add", {add, "Exchanges tickets between nodes, and waits until their links are up."}},
           {"run", {run_command, "Runs a command on this machine."}},
-          {"kill", {process, "Ends nodes with SIGKILL."}},
-          {"stop", {process, "Ends nodes with SIGTERM."}},
-          {"restart", {process, "Stops nodes if they run, starts them, and waits until they are ready."}},
-          {"pause", {process, "Stops the processes of nodes for a while (SIGSTOP)."}},
-          {"resume", {process, "Lets paused nodes go on (SIGCONT)."}},
+          {"kill", {take_out<sim::outage::crash>, "Ends nodes with SIGKILL."}},
+          {"stop", {take_out<sim::outage::stop>, "Ends nodes with SIGTERM."}},
+          {"restart", {restart_nodes, "Stops nodes if they run, starts them, and waits until they are ready."}},
+          {"pause", {take_out<sim::outage::pause>, "Stops the processes of nodes for a while (SIGSTOP)."}},
+          {"resume", {resume_nodes, "Lets paused nodes go on (SIGCONT)."}},
           {"shape_disk", {shape_disk, "Sets how long the commits of nodes take from now on."}},
           {"move_engine", {move_engine, "Moves an engine to another node."}},
           {"spawn_engine", {spawn_engine, "Starts an engine at nodes."}},

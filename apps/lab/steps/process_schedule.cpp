@@ -1,9 +1,8 @@
-// Gives the runner of faults real time, and a task to each piece of work that no agent performs. See process_work.hpp.
+// Gives the runners real time, and a task to each piece of work. See process_work.hpp.
 #include "hanse/lab/steps/process_work.hpp"
 
 #include "hanse/control/requests/lab.hpp"
 #include "hanse/lab/cluster/agents.hpp"
-#include "hanse/lab/cluster/process_stage.hpp"
 
 #include <algorithm>
 
@@ -16,24 +15,21 @@ constexpr milliseconds log_poll{5};            // longer: faults come later; sho
 constexpr milliseconds agent_poll{100};        // longer: agents begin later
 constexpr milliseconds agent_answer_max{2000}; // longer: a node that is being paused delays the others
 
-bool removes_member(const sim::action& a) {
-  return a.is<sim::leave_work>() || a.is<sim::expel_work>();
-}
+} // namespace
 
 /// A wrong answer ends the schedule, and so does a fault that fails. Other failures do so only if the schedule
 /// has nothing that could be the reason.
-class schedule_player {
+class process_work::player final : sim::crew {
 public:
-  schedule_player(cluster& nodes, local_processes& processes, const std::vector<scenario_step>& work, step_scope& scope)
-      : nodes_(nodes), work_(work), scope_(scope),
-        stage_(nodes, processes, [this](const std::string& name, milliseconds length, const process_stage::job& job) {
-          attempt(name, length + scenario_step{}.timeout * patience_for(names_.size()), true, job);
-        }) {
+  player(process_work& owner, step_scope& scope) : owner_(owner), scope_(scope) {
     rules_.crash_within_ms = 0; // a process is killed at once
     if (std::ranges::any_of(plan_.actions, is_for_agent)) tended_ = names_;
   }
 
   step_result play() {
+    stage_.begin_schedule([this](const std::string& name, milliseconds length, const process_stage::job& piece) {
+      attempt(name, length + job_timeout_, true, piece);
+    });
     stop_event is_played;
     std::optional<task> tending;
     if (!tended_.empty()) {
@@ -46,8 +42,8 @@ public:
     const auto is_complete = run_to_the_end();
     stage_.await_jobs();
     if (is_complete) {
-      stage_.run_due(); // a commit may have failed at the last moment
-      runner_.heal();
+      stage_.advance([](sim::fault_runner& faults) { faults.heal(); }); // a commit may have failed at the last moment
+      run_while([this](sim::fault_runner&) { return work_.has_absent_members(); });
       stage_.await_jobs();
     }
     workers_.clear();
@@ -55,7 +51,7 @@ public:
     tending.reset();
     if (scope_.abort.is_set()) return errc::cancelled;
     if (wrong_) return *wrong_;
-    if (!is_complete || work_begun_ < work_.size()) return errc::timed_out;
+    if (!is_complete || !due_.empty() || work_.has_absent_members()) return errc::timed_out;
     return step_outcome{plan_.actions.size() - std::min(failed_, plan_.actions.size()),
                         failed_ == 0 ? ""
                                      : std::to_string(failed_) + " failed under faults, first " + to_string(*first_)};
@@ -66,25 +62,35 @@ private:
 
   /// Returns false if the schedule was cut short.
   bool run_to_the_end() {
-    const auto follows_events = std::ranges::any_of(rules_.faults, &sim::fault_rule::follows_events);
-    runner_.prepare(rules_, plan_.seed.value_or(1), plan_.actions, std::bind_front(&schedule_player::begin, this));
-    if (follows_events) pass_events();
-    runner_.start();
-    while (runner_.is_running() && !is_cut_short()) {
-      scope_.abort.wait_until(
-          std::min(stage_.next_due(), steady_now() + (follows_events ? log_poll : step_poll_interval)));
-      if (follows_events) pass_events();
-      stage_.run_due();
-    }
-    if (runner_.is_running()) return false;
-    runner_.stop();
-    return true;
+    stage_.advance([this](sim::fault_runner& faults) {
+      faults.prepare(rules_, plan_.seed.value_or(1), plan_.actions,
+                     std::bind_front(&player::begin, this, std::ref(faults)));
+      pass_events(faults);
+      faults.start();
+    });
+    const auto is_complete = run_while(&sim::fault_runner::is_running);
+    stage_.advance(&sim::fault_runner::stop);
+    return is_complete;
   }
 
-  void pass_events() {
+  bool run_while(const std::function<bool(sim::fault_runner&)>& condition) {
+    while (true) {
+      bool goes_on = false;
+      stage_.advance([&](sim::fault_runner& faults) {
+        if (!faults.is_stopped()) pass_events(faults);
+        goes_on = condition(faults);
+      });
+      if (!goes_on || is_cut_short()) return !goes_on;
+      scope_.abort.wait_until(
+          std::min(stage_.next_due(), steady_now() + (follows_events_ ? log_poll : step_poll_interval)));
+    }
+  }
+
+  void pass_events(sim::fault_runner& faults) {
+    if (!follows_events_) return;
     for (const auto& event : nodes_.journal.events_after(events_heard_)) {
       ++events_heard_;
-      runner_.hear(event.name, static_cast<std::uint32_t>(std::ranges::find(names_, event.node) - names_.begin()));
+      faults.hear(event.name, static_cast<std::uint32_t>(std::ranges::find(names_, event.node) - names_.begin()));
     }
   }
 
@@ -93,27 +99,33 @@ private:
     std::erase_if(tended_, [this](const std::string& node) {
       if (nodes_.state_of(node).paused) return false;
       step_scope briefly{steady_now() + agent_answer_max, scope_.abort};
-      const auto answer = nodes_.ask(node, agent_request{.elapsed_ms = stage_.now()}, briefly);
+      const auto answer = nodes_.ask(node, agent_request{.elapsed_ms = stage_.schedule_ms()}, briefly);
       if (answer && answer->restart)
-        attempt("restart from an earlier state", scenario_step{}.timeout, true, [&](step_scope& scope) {
-          step_work w{nodes_, scope};
-          return outage_for({}, outage_kind::unnoted_crash, {node}, w);
+        attempt("restart from an earlier state", job_timeout_, true, [&](step_scope& scope) -> expected<unit> {
+          const auto number = nodes_.number_of(node);
+          HANSE_CHECK(stage_.direct(number, [number](sim::fault_runner& faults) { faults.bounce(number); }, scope));
+          nodes_.renew_tickets(node, scope);
+          return ok();
         });
       return answer && !answer->misbehaves;
     });
   }
 
-  void begin(const sim::action& a, bool is_caused) {
-    if (is_work_of_step(a, plan_)) return add_work();
-    if (a.is_work() || (is_caused && stage_.jobs_under_way() >= fault_jobs_max)) return;
+  void begin(sim::fault_runner& faults, const sim::action& a, bool is_caused) {
+    if (a.is_work()) return work_.perform(a);
+    if (is_caused && stage_.jobs_under_way() >= fault_jobs_max) return;
     if (is_caused) nodes_.journal.add(a);
-    runner_.strike(a);
+    faults.strike(a);
   }
 
-  void add_work() {
-    workers_.remove_if([](const task& t) { return t.has_ended(); });
+  void after(time_ms delay, std::function<void()> action) override { stage_.after(delay, std::move(action)); }
+
+  void give(std::uint32_t node, std::string_view name, job piece) override {
+    workers_.remove_if(std::mem_fn(&task::has_ended));
     const std::lock_guard lock{mutex_};
-    ++work_due_;
+    due_.emplace_back(
+        std::string{name} + " at " + names_[node],
+        [this, node, piece = std::move(piece)](step_scope& scope) { return owner_.run_job(node, piece, scope); });
     if (busy_workers_ == work_at_once) return;
     ++busy_workers_;
     workers_.emplace_back([this] { work(); });
@@ -121,24 +133,21 @@ private:
 
   void work() {
     std::unique_lock lock{mutex_};
-    while (work_begun_ < work_due_ && !is_cut_short()) {
-      const auto& step = work_[work_begun_++];
+    while (!due_.empty() && !is_cut_short()) {
+      const auto [name, piece] = std::move(due_.front());
+      due_.pop_front();
       lock.unlock();
-      attempt(step.name, step.timeout, false, [&](step_scope& scope) -> expected<unit> {
-        step_work w{nodes_, scope};
-        HANSE_CHECK(perform(step, w));
-        return ok();
-      });
+      attempt(name, job_timeout_, false, piece);
       lock.lock();
     }
     --busy_workers_;
   }
 
-  void attempt(const std::string& name, milliseconds timeout, bool is_fault, const process_stage::job& job) {
+  void attempt(const std::string& name, milliseconds timeout, bool is_fault, const process_stage::job& piece) {
     if (scope_.abort.is_set()) return;
-    const auto at = stage_.now();
+    const auto at = stage_.schedule_ms();
     step_scope scope{std::min(scope_.deadline, steady_now() + timeout), scope_.abort};
-    const auto done = without_exceptions([&] { return job(scope); });
+    const auto done = without_exceptions([&] { return piece(scope); });
     if (done || (is_fault && done.code() == errc::not_found)) return; // a node that is down has no more faults
     const std::lock_guard lock{mutex_};
     ++failed_;
@@ -148,28 +157,29 @@ private:
     is_wrong_ = wrong_.has_value();
   }
 
-  cluster& nodes_;
-  const scenario_file& plan_ = nodes_.plan();
-  const std::vector<scenario_step>& work_;
+  process_work& owner_;
   step_scope& scope_;
+  cluster& nodes_ = owner_.nodes_;
+  process_stage& stage_ = owner_.stage_;
+  const scenario_file& plan_ = nodes_.plan();
   sim::scenario rules_ = plan_.scenario;
   const std::vector<std::string> names_ = sim::node_names(rules_);
-  const bool may_fail_ = has_faults(plan_) || std::ranges::any_of(plan_.actions, removes_member);
+  const milliseconds job_timeout_ = scenario_step{}.timeout * patience_for(names_.size());
+  const bool may_fail_ = has_faults(plan_) || !owner_.departing_.unsteady.empty();
+  const bool follows_events_ = std::ranges::any_of(rules_.faults, &sim::fault_rule::follows_events);
+  sim::work_runner work_{*this, rules_.node_count(), rules_.domain ? &owner_.members_ : nullptr, nullptr};
   std::vector<std::string> tended_;
   std::size_t events_heard_ = 0;
   std::atomic<bool> is_wrong_ = false;
-  std::mutex mutex_; ///< guards the next two lines while tasks run
-  std::size_t work_due_ = 0, work_begun_ = 0, busy_workers_ = 0, failed_ = 0;
+  std::mutex mutex_; ///< guards the next three lines while tasks run
+  std::deque<std::pair<std::string, process_stage::job>> due_;
+  std::size_t busy_workers_ = 0, failed_ = 0;
   std::optional<error> first_, wrong_;
-  process_stage stage_;
-  sim::fault_runner runner_{stage_, names_.size()};
   std::list<task> workers_;
 };
 
-} // namespace
-
-step_result process_work::perform_schedule(const std::vector<scenario_step>& steps, step_scope& scope) {
-  return schedule_player{nodes_, processes_, steps, scope}.play();
+step_result process_work::perform_schedule(step_scope& scope) {
+  return player{*this, scope}.play();
 }
 
 } // namespace hanse::app

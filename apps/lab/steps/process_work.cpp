@@ -1,6 +1,7 @@
 #include "hanse/lab/steps/process_work.hpp"
 
 #include "hanse/control/requests/lab.hpp"
+#include "hanse/control/requests/topics.hpp"
 #include "hanse/control/requests/values.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 
@@ -50,40 +51,73 @@ std::uint64_t deliveries_owed(step_work& w) {
 
 } // namespace
 
+/// A process in one attempt of a job.
+class process_work::member final : public sim::worker {
+public:
+  member(process_work& work, std::uint32_t node, cluster_domain domain, step_work& w)
+      : work_(work), node_(node), domain_(std::move(domain)), w_(w) {}
+
+private:
+  expected<unit> enter() override {
+    return work_.departing_.gone.contains(node_) ? ok() : rejoin_domain(rules_.domain->name, name_, w_);
+  }
+  expected<unit> leave() override { return leave_domain(domain_, name_, w_); }
+  expected<unit> expel(const sim::expel_work& work) override {
+    return expel_member(domain_, name_, node_name(rules_, work.member), w_);
+  }
+  expected<unit> promote(const sim::promote_work& work) override {
+    return promote_member(domain_, name_, node_name(rules_, work.member), static_cast<std::uint32_t>(work.level), w_);
+  }
+
+  expected<unit> publish(const sim::publish_work& work) override {
+    const auto& topic = rules_.topics[std::to_underlying(work.topic)].name;
+    if (!work_.departing_.unsteady.contains(node_)) return publish_checked(topic, name_, work.size, w_);
+    topic_publish_request request{.topic = topic}; // no subscriber has to get this
+    request.body.emplace(nlohmann::json::array({std::string(work.size, 'x')}));
+    HANSE_CHECK(w_.nodes.ask(name_, request, w_.scope));
+    return ok();
+  }
+
+  expected<std::uint64_t> read(std::uint64_t key) override {
+    HANSE_TRY(const auto number, write_shown_at(name_, key, w_));
+    return number.value_or(0);
+  }
+
+  expected<unit> write(std::uint64_t key, std::uint64_t number, std::function<void()> on_durable) override {
+    const domain_set_request request{domain_.identity, {sim::register_name(key), std::to_string(number)}};
+    HANSE_CHECK(w_.nodes.ask(name_, request, w_.scope));
+    // A node that has restarted may have lost what it had seen.
+    if (w_.nodes.state_of(name_).starts == incarnation_) on_durable();
+    ++work_.writes_;
+    return ok();
+  }
+
+  process_work& work_;
+  const std::uint32_t node_;
+  const cluster_domain domain_;
+  step_work& w_;
+  const sim::scenario& rules_ = w_.nodes.plan().scenario;
+  const std::string name_ = node_name(rules_, node_);
+  const std::uint32_t incarnation_ = w_.nodes.state_of(name_).starts;
+};
+
 process_work::process_work(cluster& nodes, local_processes& processes)
-    : nodes_(nodes), processes_(processes), judge_(checker_for(nodes.plan())),
+    : nodes_(nodes), stage_(nodes, processes), judge_(checker_for(nodes.plan())),
       members_(judge_, nodes.plan().scenario.node_count()) {
   for (const auto node : domain_nodes(nodes.plan().scenario)) members_.entering(node);
-  for (const auto& a : nodes.plan().actions) {
-    if (a.is<sim::leave_work>()) members_.leaving(a.node());
-    if (const auto* expulsion = a.as<sim::expel_work>()) members_.expelling(expulsion->member);
-  }
+  for (const auto node : departing_.gone) members_.expelling(node); // a request that fails may still take effect
 }
 
-step_result process_work::put(const sim::put_work& work, step_scope& scope) {
-  const auto [node, key] = work;
+/// Repeats a job while others have not confirmed the node's newest block, and the node therefore cannot write.
+expected<unit> process_work::run_job(std::uint32_t node, const sim::crew::job& job, step_scope& scope) {
   step_work w{nodes_, scope};
-  const auto name = node_name(w.nodes.plan().scenario, node);
-  HANSE_TRY(const auto domain, w.nodes.domains.get(w.nodes.plan().scenario.domain->name));
-  HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-    const auto incarnation = w.nodes.state_of(name).starts;
-    HANSE_TRY(const auto seen, write_shown_at(name, key, w));
-    std::unique_lock lock{mutex_};
-    if (seen >= members_.next())
-      return error{errc::bad_value, "values_kept: " + name + " sees a value that nobody wrote"};
-    const auto number = members_.put(node, key, seen.value_or(0));
-    lock.unlock();
-    const domain_set_request request{domain.identity, {sim::register_name(key), std::to_string(number)}};
-    const auto done = w.nodes.ask(name, request, w.scope);
+  HANSE_TRY(const auto domain, nodes_.domains.get(nodes_.plan().scenario.domain->name));
+  return wait_until(w, [&]() -> expected<std::string> {
+    member doer{*this, node, domain, w};
+    const auto done = job(doer);
     if (!done && done.code() != errc::in_doubt) return done.error();
-    if (!done) return to_string(done.error()); // others have not confirmed its newest block yet
-    lock.lock();
-    // A node that has restarted may have lost what it had seen.
-    if (w.nodes.state_of(name).starts == incarnation) members_.durable(number);
-    ++writes_;
-    return std::string{};
-  }));
-  return step_outcome{1, name};
+    return done ? "" : to_string(done.error());
+  });
 }
 
 expected<unit> process_work::check_values(step_work& w) {
@@ -102,7 +136,6 @@ expected<unit> process_work::check_values(step_work& w) {
 
 expected<sim::counts> process_work::conclude_work(step_scope& scope) {
   step_work w{nodes_, scope};
-  const std::lock_guard lock{mutex_};
   if (writes_ > 0) HANSE_CHECK(check_values(w));
   const auto must_converge = judge_.checks(sim::invariant::converges);
   const auto must_settle = must_converge || judge_.checks(sim::invariant::one_outcome);
@@ -113,12 +146,11 @@ expected<sim::counts> process_work::conclude_work(step_scope& scope) {
     HANSE_TRY(auto heard, check_testimony(w.nodes, w.scope));
     heard.judge.finish();
     HANSE_CHECK(verdict_of(heard.judge));
-    checked = {{"messages", heard.delivered}, {"calls", heard.planned_deliveries}, {"writes", writes_}};
+    checked = {{"messages", heard.delivered}, {"calls", heard.planned_deliveries}, {"writes", writes_.load()}};
     if (heard.planned_deliveries >= owed) return std::string{};
     return "converges: without any fault, only " + std::to_string(heard.planned_deliveries) + " of " +
            std::to_string(owed) + " messages have arrived";
   }));
-  if (w.nodes.plan().has_own_echo) checked.erase("calls"); // its answers have been counted
   std::erase_if(checked, [](const auto& entry) { return entry.second == 0; });
   return checked;
 }

@@ -1,13 +1,13 @@
 // Turns the rules of a scenario into steps. The nodes learn of each other. Then each action happens at its time, and in
 // the end all must agree. A simulation performs and judges the work by itself. For processes, further steps join the
-// domain, work in it and check it. The file's own steps come after all this, or beside the actions.
+// domain and check it. The file's own steps come after all this, or beside the actions.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/control/requests/topics.hpp"
-#include "hanse/lab/cluster/agents.hpp"
+#include "hanse/lab/faults/byzantine_faults.hpp"
 #include "hanse/lab/faults/clock_faults.hpp"
 #include "hanse/lab/faults/path_faults.hpp"
 #include "hanse/lab/faults/pause_faults.hpp"
+#include "hanse/lab/work/work_runner.hpp"
 
 #include <algorithm>
 
@@ -41,12 +41,12 @@ milliseconds clock_ahead_in(const scenario_file& f) {
 /// Ends the faults that steps have left.
 step_result recover(step_work& w) {
   for (const auto& node : w.nodes.nodes()) {
-    if (node.paused && node.running) HANSE_CHECK(w.nodes.pause(node.name, false, w.scope));
-    if (node.running || node.will_restart) continue;
-    HANSE_CHECK(w.nodes.start(node.name, w.scope));
+    if (node.paused) HANSE_CHECK(w.nodes.release(sim::outage::pause, node.name, w.scope));
+    if (node.running) continue;
+    HANSE_CHECK(w.nodes.release(sim::outage::crash, node.name, w.scope));
     w.nodes.renew_tickets(node.name, w.scope);
   }
-  if (!w.nodes.journal.calm_since_us()) HANSE_CHECK(w.nodes.faults.split(steps_partition, {}));
+  if (!w.nodes.journal.calm_since_us()) HANSE_CHECK(w.nodes.split({}, w.scope));
   HANSE_CHECK(w.nodes.platform().undo_shapes());
   return step_outcome{1, ""};
 }
@@ -226,15 +226,18 @@ private:
   void add_domain_checks() {
     using enum sim::invariant;
     const auto timeout_s = 1 + rules_.converge_ms / 1000;
-    auto staying = members_;
-    std::erase_if(staying, [this](const std::string& member) { return gone_.contains(member); });
-    for (const auto& member : staying) // a fault may have kept it from coming back
-      if (unsteady_.contains(member)) file_.steps.push_back(come_back(member));
+    std::vector<std::string> staying;
+    for (const auto i : domain_nodes(rules_)) {
+      if (departing_.gone.contains(i)) continue;
+      staying.push_back(names_.nodes[i]);
+      if (departing_.unsteady.contains(i))
+        file_.steps.push_back(come_back(staying.back())); // a fault may have hindered it
+    }
     if (expects_any({members_agree, values_kept}))
       add({{"do", "domain_check"},
            {"domain", rules_.domain->name},
            {"nodes", staying},
-           {"members", gone_.empty() ? members_.size() : 0}, // a fault may have kept one from going
+           {"members", departing_.gone.empty() ? staying.size() : 0}, // a fault may have kept one from going
            {"timeout_s", timeout_s}});
     for (const auto& t : rules_.topics)
       if (const auto nodes = subscribers_of(t); !nodes.empty() && expects_any({event_order, event_once, no_event_lost}))
@@ -246,58 +249,37 @@ private:
       in_.problem(place, R"(processes need "network": "namespaces" (or "auto") for ")" + std::string{what} + '"');
   }
 
-  scenario_step read(json step) {
+  void add(const json& step) {
     object_reader in{in_.problems(), step, "workload"};
-    auto result = read_step(in, names_);
-    result.path.clear(); // it is not in the file
+    file_.steps.push_back(read_step(in, names_));
+    file_.steps.back().path.clear(); // it is not in the file
     in.finish();
-    return result;
   }
-  void add(json step) { file_.steps.push_back(read(std::move(step))); }
 
   std::vector<std::string> subscribers_of(const sim::topic_rule& t) const {
     std::vector<std::string> all;
     for (const auto i : domain_nodes(rules_))
-      if (in_group(rules_, i, t.subscribers) && !unsteady_.contains(names_.nodes[i])) all.push_back(names_.nodes[i]);
+      if (in_group(rules_, i, t.subscribers) && !departing_.unsteady.contains(i)) all.push_back(names_.nodes[i]);
     return all;
   }
 
-  /// Notes who goes, and leaves out the work that has no effect in a simulation either. All have entered at the start.
-  void follow_members() {
-    std::map<std::uint32_t, time_ms> away_until;
-    const auto go = [&](std::uint32_t member, time_ms until) {
-      away_until[member] = until;
-      unsteady_.insert(node_name(rules_, member));
-      if (until == UINT64_MAX) gone_.insert(node_name(rules_, member));
-    };
-    std::erase_if(file_.actions, [&](const sim::action& a) {
-      if (a.is<sim::liar_fault>()) // nothing is expected of it
-        for (auto* members : {&unsteady_, &gone_}) members->insert(node_name(rules_, a.node()));
-      if (const auto* promotion = a.as<sim::promote_work>()) return a.at < away_until[promotion->member];
-      if (const auto* expulsion = a.as<sim::expel_work>()) go(expulsion->member, UINT64_MAX);
-      const auto* leaving = a.as<sim::leave_work>();
-      if (!leaving) return a.is<sim::enter_work>();
-      if (a.at < away_until[leaving->node]) return true;
-      go(leaving->node, leaving->away_ms == 0 ? UINT64_MAX : a.at + leaving->away_ms);
-      return false;
-    });
-  }
-
   void add_domain() {
-    follow_members();
+    std::erase_if(file_.actions, std::mem_fn(&sim::action::is<sim::enter_work>)); // all enter before the work
+    departing_ = sim::departures{file_.actions};
     const auto& d = *rules_.domain;
-    for (const auto i : domain_nodes(rules_)) members_.push_back(names_.nodes[i]);
+    std::vector<std::string> members;
+    for (const auto i : domain_nodes(rules_)) members.push_back(names_.nodes[i]);
     auto parameters = json::array();
     for (const auto& [key, value] : d.parameters) parameters.push_back("dissemination." + key + "=" + value);
     add({{"do", "domain_create"},
          {"domain", rules_.domain->name},
          {"psk", d.psk},
-         {"introducers", std::vector<std::string>(members_.begin(), members_.begin() + d.introducers)},
+         {"introducers", std::vector<std::string>(members.begin(), members.begin() + d.introducers)},
          {"protocols", json::array({"dissemination=" + d.dissemination})},
          {"parameters", parameters}});
-    add({{"do", "domain_join"}, {"domain", rules_.domain->name}, {"nodes", members_}});
+    add({{"do", "domain_join"}, {"domain", rules_.domain->name}, {"nodes", members}});
     for (const auto& t : rules_.topics) {
-      add({{"do", "topic_create"}, {"topic", t.name}, {"domain", rules_.domain->name}, {"node", members_.front()}});
+      add({{"do", "topic_create"}, {"topic", t.name}, {"domain", rules_.domain->name}, {"node", members.front()}});
       if (const auto nodes = subscribers_of(t); !nodes.empty())
         add({{"do", "topic_subscribe"}, {"topic", t.name}, {"nodes", nodes}});
     }
@@ -305,91 +287,28 @@ private:
 
   /// Returns the step that performs all actions, unless there are none.
   std::optional<scenario_step> read_schedule() {
-    std::vector<scenario_step> work;
     for (const auto& a : file_.actions) {
       if (!in_.problems().empty()) return std::nullopt;
       const auto* partition = a.as<sim::partition_fault>();
-      if (a.is<sim::clog_fault>() || (partition && partition->sides.one_way))
-        require_network("schedule", a.name());
-      else if (is_work_of_step(a, file_))
-        work.push_back(work_step(a));
+      if (a.is<sim::clog_fault>() || (partition && partition->sides.one_way)) require_network("schedule", a.name());
     }
     if (file_.actions.empty() && !file_.is_judged && !may_have_faults()) return std::nullopt;
-    return schedule_step(file_, std::move(work));
+    return schedule_step(file_);
   }
 
-  /// Returns a step that lets a member join again. It tries until the member has finished leaving.
-  scenario_step come_back(const std::string& member) {
-    auto step = read({{"do", "domain_join"}, {"domain", rules_.domain->name}, {"node", member}});
-    step.run = [join = step.run, member](step_work& w) -> step_result {
-      HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-        const auto joined = join(w);
-        return joined ? "" : to_string(joined.error());
-      }));
+  scenario_step come_back(const std::string& member) const {
+    const auto join = [domain = rules_.domain->name, member](step_work& w) -> step_result {
+      HANSE_CHECK(rejoin_domain(domain, member, w));
       return step_outcome{1, member};
     };
-    return step;
-  }
-
-  scenario_step work_step(const sim::action& a) {
-    if (const auto* put = a.as<sim::put_work>())
-      return {.name = "put", .kind = "put", .run = [work = *put](step_work& w) {
-                return w.nodes.work->put(work, w.scope);
-              }};
-    const auto node = sim::node_name(rules_, a.node());
-    auto step = read(step_for(a));
-    const auto* event = a.as<sim::publish_work>();
-    if (const auto* leaving = a.as<sim::leave_work>(); leaving && !gone_.contains(node)) {
-      const milliseconds away{leaving->away_ms};
-      step.timeout += away;
-      step.run = [leave = step.run, away, back = come_back(node).run](step_work& w) -> step_result {
-        HANSE_CHECK(leave(w));
-        HANSE_CHECK(wait_for(away, w));
-        return back(w);
-      };
-    } else if (event && unsteady_.contains(node)) { // no subscriber has to get this
-      topic_publish_request request{.topic = topic_of(*event)};
-      request.body.emplace(json::array({std::string(event->size, 'x')}));
-      step.run = [node, request](step_work& w) -> step_result {
-        HANSE_CHECK(w.nodes.ask(node, request, w.scope));
-        return step_outcome{1, node};
-      };
-    }
-    return step;
-  }
-
-  const std::string& topic_of(const sim::publish_work& event) const {
-    return rules_.topics[std::to_underlying(event.topic)].name;
-  }
-
-  json step_for(const sim::action& a) const {
-    const auto node = sim::node_name(rules_, a.node());
-    if (const auto* event = a.as<sim::publish_work>())
-      return {{"do", "topic_publish"}, {"topic", topic_of(*event)}, {"node", node}, {"bytes", event->size}};
-    if (const auto* send = a.as<sim::send_work>()) {
-      const auto body = json::array({std::string(send->size, 'x')});
-      return {{"do", "call"},
-              {"from", node},
-              {"to", sim::node_name(rules_, send->to) + "/echo"},
-              {"protocol", "echo/1.0"},
-              {"body", body},
-              {"expect", body},
-              {"reliable", send->is_reliable},
-              {"timeout_s", 1 + send->ttl_ms / 1000}};
-    }
-    json step{{"do", "domain_do"}, {"domain", rules_.domain->name}, {"node", node}, {"action", a.name()}};
-    if (const auto* expulsion = a.as<sim::expel_work>()) step["member"] = sim::node_name(rules_, expulsion->member);
-    if (const auto* promotion = a.as<sim::promote_work>())
-      step.update({{"member", sim::node_name(rules_, promotion->member)}, {"level", promotion->level}});
-    return step;
+    return {"domain_join", "domain_join", 0, scenario_step{}.timeout * patience_for(names_.nodes.size()), join};
   }
 
   object_reader& in_;
   scenario_file& file_;
   const sim::scenario& rules_;
   scenario_names& names_;
-  std::vector<std::string> members_;
-  std::set<std::string> unsteady_, gone_; ///< the members that leave or are expelled, and those that stay away
+  sim::departures departing_{std::vector<sim::action>{}};
 };
 
 } // namespace

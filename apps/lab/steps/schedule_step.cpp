@@ -28,19 +28,18 @@ judged<unit> check_followed_events(const sim::scenario& s, step_work& w) {
 
 } // namespace
 
-scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work) {
+scenario_step schedule_step(const scenario_file& f) {
   const auto& s = f.scenario;
   auto end = s.duration_ms;
   for (const auto& a : f.actions) end = std::max(end, latest_end_of(a, s));
   for (const auto& rule : s.faults)
     if (rule.follows_events()) end = std::max(end, s.duration_ms + rule.after_ms.max + rule.length_ms.max);
 
-  const auto steps = std::make_shared<const std::vector<scenario_step>>(std::move(work));
-  const auto run = [steps](step_work& w) -> step_result {
+  const auto run = [](step_work& w) -> step_result {
     w.nodes.journal.work_begins();
     const auto begin = steady_now();
     w.nodes.journal.is_in_schedule = true;
-    auto outcome = w.nodes.work->perform_schedule(*steps, w.scope);
+    auto outcome = w.nodes.work->perform_schedule(w.scope);
     w.nodes.journal.is_in_schedule = false;
     if (!outcome && outcome.code() == errc::timed_out && outcome.error().detail.empty())
       return error{errc::timed_out, "the time is up after " +

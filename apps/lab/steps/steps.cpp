@@ -149,6 +149,14 @@ expected<std::vector<std::string>> choose_nodes(std::vector<std::string> names, 
   return names;
 }
 
+step_action at_nodes(step_reader& r, std::function<expected<unit>(const std::string& node, step_work&)> act) {
+  return [act = std::move(act), names = r.required_nodes(true)](step_work& w) -> step_result {
+    HANSE_TRY(const auto nodes, choose_nodes(names, w));
+    for (const auto& node : nodes) HANSE_CHECK(act(node, w));
+    return step_outcome{nodes.size(), joined(nodes)};
+  };
+}
+
 expected<step_receiver> step_receiver::choose(const endpoint& caller, step_work& w) const {
   if (is_fixed) return *this;
   HANSE_TRY(auto chosen, w.nodes.choose({to.node == callers_node ? caller.node : to.node, to.engine}, w.scope));

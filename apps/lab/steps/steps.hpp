@@ -123,21 +123,32 @@ scenario_step link_contacts(const scenario_file& f);
 scenario_step offer_domain(const sim::scenario& s, std::vector<std::uint32_t> members);
 void offer_topic(const sim::scenario& s, const sim::topic_rule& topic, const identity& id, step_work& w);
 
-/// The name of the partition that lasts until the step `heal`.
-inline constexpr const char* steps_partition = "step";
+/// Returns the step that performs the work and the faults of `f`.
+scenario_step schedule_step(const scenario_file& f);
 
-/// Returns the step that performs the work and the faults of `f`. `work` has a step for each piece of work in its
-/// `actions`, unless the simulation or an agent does it.
-scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work);
+// The work of processes shares these with the steps.
 
-/// Begins an outage, waits, and ends it.
-expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w);
+/// Lets a node join a domain again. It tries until the node has finished leaving.
+expected<unit> rejoin_domain(const std::string& domain, const std::string& node, step_work& w);
+
+/// These return when the node has written the change.
+expected<unit> leave_domain(const cluster_domain& domain, const std::string& node, step_work& w);
+expected<unit> expel_member(const cluster_domain& domain, const std::string& node, const std::string& member,
+                            step_work& w);
+expected<unit> promote_member(const cluster_domain& domain, const std::string& node, const std::string& member,
+                              std::uint32_t level, step_work& w);
+
+/// Publishes an event that `topic_check` expects at all subscribers.
+expected<unit> publish_checked(const std::string& topic, const std::string& node, std::size_t bytes, step_work& w);
 
 /// Waits for a fixed time. Errors: `cancelled`, `timed_out`.
 expected<unit> wait_for(milliseconds duration, step_work& w);
 
 /// Applies cluster::choose to each name.
 expected<std::vector<std::string>> choose_nodes(std::vector<std::string> names, step_work& w);
+
+/// Reads the nodes of a step, and returns what calls `act` for each of them.
+step_action at_nodes(step_reader& r, std::function<expected<unit>(const std::string& node, step_work&)> act);
 
 /// Returns whether the engines of a node are Byzantine in this run, so that checks must leave it out.
 inline bool is_faulty(const std::string& node, step_work& w) {
@@ -160,11 +171,10 @@ const step_kinds& all_step_kinds();
 /// Returns `value` on one line, short enough for a message.
 std::string compact(const nlohmann::json& value);
 
-/// Sends a message from a node or one of its engines, waits for the reply, and returns it as plain JSON. `exact_reply`
-/// gets its msgpack in hexadecimal.
+/// Sends a message from a node or one of its engines, waits for the reply, and returns it. The body and the reply are
+/// spelt as in text/json/body_text.hpp.
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
-                    const nlohmann::json& body, bool reliable = false, bool any_security = false,
-                    std::string* exact_reply = nullptr, bool hedged = false);
+                    const nlohmann::json& body, bool reliable = false, bool any_security = false, bool hedged = false);
 
 /// Calls `look` until it returns an empty text. Other texts say what is missing. The last one becomes the error.
 expected<unit> wait_until(step_work& w, const std::function<expected<std::string>()>& look);

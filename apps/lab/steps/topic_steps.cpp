@@ -182,18 +182,9 @@ step_action topic_publish(step_reader& r) {
   const auto count = r.in.count("count", 1, 1'000'000, 1), every_ms = r.in.count("every_ms", 0, 60'000, 0);
   const auto bytes = r.in.count("bytes", 0, 512 * 1024, 0);
   return [=](step_work& w) -> step_result {
-    HANSE_TRY(const auto t, w.nodes.topics.get(topic));
-    if (!t->awaited.empty()) // those that are down subscribe when they are checked
-      for (const auto& subscriber : std::exchange(t->awaited, {}))
-        if (!w.nodes.state_of(subscriber).paused) (void)collect(*t, subscriber, w);
     auto next = steady_now();
     for (std::uint32_t i = 0; i < count; ++i) {
-      HANSE_CHECK(publish(*t, node, bytes, w));
-      // Takes turns, because nodes keep a limited number of events. A node that is down has none.
-      const auto other = std::next(t->nodes.begin(), static_cast<std::ptrdiff_t>(t->turn++ % t->nodes.size()));
-      if (other->second.follows && !w.nodes.state_of(other->first).paused)
-        if (const auto seen = collect(*t, other->first, w); !seen && seen.code() == errc::bad_value)
-          return seen.error();
+      HANSE_CHECK(publish_checked(topic, node, bytes, w));
       next += milliseconds{every_ms};
       if (w.scope.abort.wait_until(std::min(next, w.scope.deadline))) return errc::cancelled;
     }
@@ -354,6 +345,19 @@ step_action topic_history_step(step_reader& r) {
 }
 
 } // namespace
+
+expected<unit> publish_checked(const std::string& topic, const std::string& node, std::size_t bytes, step_work& w) {
+  HANSE_TRY(const auto t, w.nodes.topics.get(topic));
+  if (!t->awaited.empty()) // those that are down subscribe when they are checked
+    for (const auto& subscriber : std::exchange(t->awaited, {}))
+      if (!w.nodes.state_of(subscriber).paused) (void)collect(*t, subscriber, w);
+  HANSE_CHECK(publish(*t, node, bytes, w));
+  // Takes turns, because nodes keep a limited number of events. A node that is down has none.
+  const auto other = std::next(t->nodes.begin(), static_cast<std::ptrdiff_t>(t->turn++ % t->nodes.size()));
+  if (!other->second.follows || w.nodes.state_of(other->first).paused) return ok();
+  const auto seen = collect(*t, other->first, w);
+  return seen.code() == errc::bad_value ? seen : ok();
+}
 
 void offer_topic(const sim::scenario& s, const sim::topic_rule& topic, const identity& id, step_work& w) {
   auto checked = std::make_shared<checked_topic>(to_string(id), node_names(s));

@@ -80,7 +80,7 @@ bool has_silent_member(const run_state& w, const std::vector<domain_view_at>& vi
 }
 
 std::optional<broken> unsettled(const run_state& w) {
-  if (w.domain->returning > 0) return broken{invariant::converges, "members that left are still to come back"};
+  if (w.work.has_absent_members()) return broken{invariant::converges, "members that left are still to come back"};
   if (!is_open(w)) return std::nullopt;
   for (const auto i : w.domain->nodes) {
     const auto& node = *w.nodes[i];

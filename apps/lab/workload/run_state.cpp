@@ -17,14 +17,16 @@ constexpr std::string_view counted =
 } // namespace
 
 run_state::run_state(const scenario& s, std::uint64_t seed_of_run, const run_place& place)
-    : run_place(place), what(s), seed(seed_of_run), judge(s.node_count()) {
+    : run_place(place), what(s), seed(seed_of_run), judge(s.node_count()),
+      domain(s.domain && has_work ? std::make_unique<domain_setup>(s, seed, judge) : nullptr),
+      work(*this, has_work ? s.node_count() : 0, domain ? &domain->members : nullptr,
+           domain ? &domain->events : nullptr) {
   for (std::size_t at = 0, end = 0; end != counted.npos; at = end + 1) {
     end = counted.find(' ', at);
     counters[counted.substr(at, end - at)] = 0;
   }
   judge.expect(s.expect);
   judge.set_names(node_names(s));
-  if (s.domain && has_work) domain = std::make_unique<domain_setup>(s, seed, judge);
   if (is_guest && s.fidelity == fidelity_level::engines) return; // such nodes have no parts to work with, or to judge
   for (std::uint32_t i = 0, count = s.node_count(); i < count; ++i) {
     const auto& added = *nodes.emplace_back(std::make_unique<workload_node>(*this, i));
@@ -36,6 +38,24 @@ run_state::~run_state() {
   log = nullptr;
   for (const auto& n : nodes) n->power_off(); // all at once, so that none reacts to the end of another
   for (const auto& n : nodes) n->destroy();
+}
+
+void run_state::give(std::uint32_t node, std::string_view, job piece) {
+  auto& n = *nodes[node];
+  n.later(0, [&n, piece = std::move(piece)] { (void)piece(n); }); // the node counts what it refuses
+}
+
+void run_state::send(const send_work& message) {
+  if (nodes.empty() || !nodes[message.node]->alive()) return;
+  nodes[message.node]->post(number({.from = message.node,
+                                    .to = message.to,
+                                    .reply_permille = static_cast<std::uint32_t>(message.reply_permille),
+                                    .ttl_ms = static_cast<std::uint32_t>(message.ttl_ms),
+                                    .reliable = message.is_reliable,
+                                    .is_planned = true,
+                                    .size = message.size,
+                                    .is_request = has_idle_engines && message.node % 2 == 0}),
+                            message.size);
 }
 
 void run_state::record(trace_kind kind, std::uint32_t node, std::uint64_t x, std::uint64_t y, std::string text) {

@@ -44,7 +44,7 @@ private:
   void write_unconfirmed() override {
     after(0, [this] {
       (void)node_.parts_.domains->assume_current(run_.domain->domain());
-      node_.put(site_.random().below(registers_max));
+      put_work{node_.index(), site_.random().below(registers_max)}.run(run_.work);
     });
   }
 

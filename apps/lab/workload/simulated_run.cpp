@@ -159,26 +159,9 @@ void simulated_run::dismiss() {
 }
 
 void simulated_run::perform(const action& a) {
-  if (!a.is_work()) {
-    run_.record(trace_kind::fault, a.node(), 0, 0, run_.log ? describe(a, run_.what) : std::string{});
-    return stage_.runner.strike(a);
-  }
-  if (a.node() >= run_.nodes.size()) return;
-  if (const auto* work = a.as<send_work>()) return run_.has_work ? send(*work) : void();
-  if (run_.domain) node(a.node()).act(a);
-}
-
-void simulated_run::send(const send_work& work) {
-  if (work.to >= run_.nodes.size() || work.node == work.to || !node(work.node).alive()) return;
-  node(work.node).post(run_.number({.from = work.node,
-                                    .to = work.to,
-                                    .reply_permille = static_cast<std::uint32_t>(work.reply_permille),
-                                    .ttl_ms = static_cast<std::uint32_t>(work.ttl_ms),
-                                    .reliable = work.is_reliable,
-                                    .is_planned = true,
-                                    .size = work.size,
-                                    .is_request = run_.has_idle_engines && work.node % 2 == 0}),
-                       work.size);
+  if (a.is_work()) return run_.work.perform(a);
+  run_.record(trace_kind::fault, a.node(), 0, 0, run_.log ? describe(a, run_.what) : std::string{});
+  stage_.runner.strike(a);
 }
 
 void simulated_run::heal() {

@@ -47,20 +47,20 @@ void workload_node::start_domain() {
 
 void workload_node::operate_again() {
   later(operate_every_ms, [this] {
-    operate();
+    (void)operate();
     operate_again();
   });
 }
 
-void workload_node::operate() {
+expected<unit> workload_node::operate() {
   const auto& d = *run_.domain;
-  if (d.members.is_expelled(index_)) return;
+  if (d.members.is_expelled(index_)) return ok();
   const auto report = domains_->report(d.domain());
   const auto role = report ? report->role : domain_role::outside;
   if (role == domain_role::member && report->introduces && !report->expelled.empty() && !report->has_ended_key)
     if (auto own = parts_.domains->enrolment_of(d.domain())) // newcomers need an invitation with the rotated key
       run_.domain->keys = std::move(own->keys);
-  if (enters_ && (role == domain_role::outside || role == domain_role::expelled)) {
+  if (is_wanted_in() && (role == domain_role::outside || role == domain_role::expelled)) {
     const bool knows_key = !liar_ || liar_->behaviour != byzantine_behaviour::forge;
     if (run_.what.limits == limit_sizes::tiny && alive())
       for (const auto& introducer : d.advert.value.introducers)
@@ -68,125 +68,80 @@ void workload_node::operate() {
     const auto& keys = knows_key ? d.keys : d.wrong_keys;
     if (const auto done = parts_.domains->enter({d.advert, d.rule.psk ? keys : psk_list{}}); !done)
       drop(0, done.code());
-  } else if (!enters_ && (role == domain_role::member || role == domain_role::joining)) {
-    (void)parts_.domains->leave(d.domain());
+  } else if (!is_wanted_in() && (role == domain_role::member || role == domain_role::joining)) {
+    return parts_.domains->leave(d.domain());
   }
+  return ok();
 }
 
-void workload_node::foresee(const action& a) {
-  auto& d = *run_.domain;
-  if (a.is<enter_work>()) {
-    enters_ = true;
-    d.members.entering(index_);
-  } else if (a.is<leave_work>()) {
-    enters_ = false;
-    d.members.leaving(index_);
-    d.events.removed(index_);
-  } else if (const auto* expulsion = a.as<expel_work>()) {
-    d.members.expelling(expulsion->member);
-    d.events.removed(expulsion->member);
-  } else if (const auto* promotion = a.as<promote_work>(); promotion && !d.members.wants_in(promotion->member)) {
-    d.members.named(promotion->member); // a promotion admits it
-  }
+expected<unit> workload_node::promote(const promote_work& work) {
+  const auto level = static_cast<member_level>(work.level);
+  return counted(parts_.domains->promote(run_.domain->domain(), node_id_of(work.member), level), "promotions",
+                 work.name());
 }
 
-void workload_node::come_back_after(time_ms away_ms) {
-  ++run_.domain->returning;
-  run_.world.after(away_ms, [this] {
-    --run_.domain->returning;
-    act({0, enter_work{index_}});
-  });
+expected<unit> workload_node::expel(const expel_work& work) {
+  return counted(parts_.domains->expel(run_.domain->domain(), node_id_of(work.member)), "removals", work.name());
 }
 
-void workload_node::act(const action& a) {
-  const auto* leaving = a.as<leave_work>();
-  if (a.is<enter_work>() || (leaving && enters_)) {
-    foresee(a);
-    later(0, [this] { operate(); });
-    if (leaving) run_.count("removals");
-    if (leaving && leaving->away_ms > 0) come_back_after(leaving->away_ms);
-  }
-  if (const auto* work = a.as<put_work>()) later(0, [this, key = work->key] { put(key); });
-  if (const auto* work = a.as<publish_work>(); work && std::to_underlying(work->topic) < run_.domain->topics.size())
-    later(0, [this, event = *work] { publish(std::to_underlying(event.topic), event.size, event.is_ordered); });
-  if (const auto* work = a.as<promote_work>(); work && work->member < run_.nodes.size())
-    later(0, [this, promotion = *work] { promote(promotion); });
-  if (const auto* work = a.as<expel_work>(); work && work->member < run_.nodes.size())
-    later(0, [this, expulsion = *work] { expel(expulsion); });
-}
-
-/// Promoting a node also admits it. The judge expects a node that has left, or never joined, to stay outside.
-void workload_node::promote(const promote_work& work) {
-  auto& d = *run_.domain;
-  if (!d.members.wants_in(work.member)) return run_.count("operations_refused");
-  const auto done = parts_.domains->promote(d.domain(), node_id_of(work.member), static_cast<member_level>(work.level));
-  count_operation(done, "promotions", promote_work::name(), 0);
-}
-
-void workload_node::expel(const expel_work& work) {
-  const auto done = parts_.domains->expel(run_.domain->domain(), node_id_of(work.member));
-  // A crash breaks the promise of an answer, and may come after the commit.
-  if (done || done.code() == errc::engine_error) foresee({0, work});
-  count_operation(done, "removals", expel_work::name(), 0);
-}
-
-void workload_node::count_operation(const expected<unit>& done, std::string_view counter, std::string_view what,
-                                    std::uint64_t number) {
+expected<unit> workload_node::counted(expected<unit> done, std::string_view counter, std::string_view what,
+                                      std::uint64_t number) {
   run_.count(done ? counter : "operations_refused");
-  run_.record(trace_kind::written, index_, done ? number : 0, 0,
+  run_.record(trace_kind::written, index_, number, 0,
               std::string{what} + (done ? "" : ", refused: " + hanse::to_string(done.error())));
+  return done;
 }
 
-/// Writes the number of the next write into a register. The node's answer says that it is durable.
-void workload_node::put(std::uint64_t key) {
-  auto& judge = run_.domain->members;
+expected<std::uint64_t> workload_node::read(std::uint64_t key) {
+  const auto* membership = domains_->membership(run_.domain->domain());
+  if (membership && membership->may_write()) return write_shown(*membership, key).value_or(0);
+  // The write would wait, and the judge could not tell what it replaces.
+  return counted(membership ? errc::in_doubt : errc::not_found, "writes", put_work::name()).error();
+}
+
+expected<unit> workload_node::write(std::uint64_t key, std::uint64_t number, std::function<void()> on_durable) {
   const auto& id = run_.domain->domain();
-  const auto* membership = domains_->membership(id);
-  if (!membership || !membership->may_write()) // the write would wait, and the judge could not tell what it replaces
-    return count_operation(membership ? errc::in_doubt : errc::not_found, "writes", put_work::name(), 0);
-  const auto before = write_shown(*membership, key).value_or(0), number = judge.next();
   const auto refusal = std::make_shared<error>(errc::internal, "the register does not show the write");
   const value_change change{register_name(key), std::string{as_text(body_of(number, 8))}};
   run_.world.actors().spawn(
-      [&judge, id, change, number, refusal, domains = parts_.domains->handle()](caf::event_based_actor* self) {
+      [id, change, on_durable, refusal, domains = parts_.domains->handle()](caf::event_based_actor* self) {
         compat::request(self, domains, caf::infinite, write_value_atom_v, id, change, std::uint32_t{0})
-            .then(
-                [&judge, number] {
-                  if (number < judge.next()) judge.durable(number);
-                },
-                [refusal](const caf::error& why) { *refusal = to_hanse(why); });
+            .then([on_durable] { on_durable(); }, [refusal](const caf::error& why) { *refusal = to_hanse(why); });
       });
   run_.world.run_for(0);
-  membership = alive() ? domains_->membership(id) : nullptr;
-  if (!membership || write_shown(*membership, key) != number)
-    return count_operation(*refusal, "writes", put_work::name(), 0);
-  count_operation(ok(), "writes", put_work::name(), judge.put(index_, key, before));
+  const auto* membership = alive() ? domains_->membership(id) : nullptr;
+  if (!membership || write_shown(*membership, key) != number) return counted(*refusal, "writes", put_work::name());
+  return counted(ok(), "writes", put_work::name(), number);
 }
 
-void workload_node::publish(std::size_t topic, std::size_t size, bool ordered) {
+expected<unit> workload_node::publish(const publish_work& work) {
   auto& d = *run_.domain;
+  const auto topic = std::to_underlying(work.topic);
+  if (topic >= d.topics.size()) return errc::not_found;
   const auto number = d.events.next();
-  const shared_bytes body{body_of(number, size)};
+  const shared_bytes body{body_of(number, work.size)};
   const auto done = parts_.topics->publish(d.topics[topic].value.topic, body, {},
-                                           ordered ? event_mode::causal : event_mode::unreliable);
+                                           work.is_ordered ? event_mode::causal : event_mode::unreliable);
   if (!done) {
     run_.count("events_refused");
-    return drop(0, done.code());
+    drop(0, done.code());
+    return done.error();
   }
-  if (!enters_ || d.members.is_expelled(index_)) d.events.removed(index_); // also after a restart
-  d.events.published(index_, topic, ordered, fingerprint(body.view()));
+  if (!is_wanted_in() || d.members.is_expelled(index_)) d.events.removed(index_); // also after a restart
+  d.events.published(index_, topic, work.is_ordered, fingerprint(body.view()));
   run_.published_ms.resize(number + 1, run_.now());
   run_.count("events");
   run_.record(trace_kind::published, index_, number, topic);
+  return ok();
 }
 
 /// Writes and publishes once after everything has settled. This must reach all members.
 void workload_node::probe_domain() {
-  if (!enters_ || run_.domain->members.is_expelled(index_)) return;
-  later(0, [this] { put(index_ % registers_max); });
+  if (!is_wanted_in() || run_.domain->members.is_expelled(index_)) return;
+  put_work{index_, index_ % registers_max}.run(run_.work);
   if (run_.is_guest && run_.published_ms.empty()) return; // the topics belong to the scenario's own engines
-  for (std::size_t t = 0; t < run_.domain->topics.size(); ++t)
-    if (run_.domain->subscribes[t][index_]) later(0, [this, t] { publish(t, 8, true); });
+  for (std::uint32_t t = 0; t < run_.domain->topics.size(); ++t)
+    if (run_.domain->subscribes[t][index_]) publish_work{index_, topic_index{t}, 8, true}.run(run_.work);
 }
 
 // --- what the node reports ---

@@ -46,7 +46,8 @@ node_options workload_node::options() {
   o.key = key_;
   o.log = run_.log ? log_level::info : log_level::quiet;
   o.sink = [this](log_level, std::string_view event, const log_fields& fields) {
-    if (event == "link_closed") link_end_ = fields.back().second;
+    for (const auto& [name, value] : fields)
+      if (event == "link_closed" && name == "reason") link_end_ = value;
   };
   if (run_.domain) o.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content_}});
   auto& tuning = run_.world.power_on(host_, o);
@@ -316,7 +317,7 @@ std::string workload_node::unsettled() const {
   if (run_.is_guest) return {}; // other engines may keep the router busy for ever
   const auto s = router_->streams();
   if (router_->waiting() > 0) return "messages wait for the disk or a route";
-  if (s.queued > 0) return std::to_string(s.queued) + " messages are not acknowledged";
+  if (s.queued > 0) return std::to_string(s.queued) + " messages are not confirmed";
   if (s.pending > 0) return std::to_string(s.pending) + " messages are held back";
   if (s.open > 0) return std::to_string(s.open) + " messages are being handled";
   if (router_->requests().size() > 0) return std::to_string(router_->requests().size()) + " messages have no outcome";

@@ -78,7 +78,7 @@ void world_stage::crash(std::uint32_t node) {
   world_.power_off(names_[node]);
   report(sim::trace_kind::crash, node, runner.stops(node));
   later(node, 0, [this, node] {
-    if (runner.will_restart(node)) destroy(node);
+    if (runner.is_down(node)) destroy(node);
   });
 }
 
@@ -88,7 +88,6 @@ void world_stage::destroy(std::uint32_t node) {
 
 void world_stage::start(std::uint32_t node) {
   destroy(node);
-  nodes_[node].is_held = false;
   switches_.restart(node);
 }
 
@@ -103,12 +102,11 @@ void world_stage::forget(std::uint32_t node) {
   of_engines_.erase(node);
 }
 
-void world_stage::spare_during(std::uint32_t node, const callback& shut_down) {
+/// The node waits for its actors, so its engines recover first.
+void world_stage::shut_down(std::uint32_t node) {
   heal_engines(node);
-  runner.forget(node);
   nodes_[node].is_stopping = true;
-  shut_down();
-  nodes_[node].is_stopping = false;
+  switches_.shut_down(node);
 }
 
 void world_stage::calm(std::uint32_t node) {
@@ -127,14 +125,9 @@ void world_stage::pause(std::uint32_t node, time_ms until) {
 }
 
 bool world_stage::resume(std::uint32_t node) {
-  if (nodes_[node].is_held || !is_paused(node)) return false;
+  if (!is_paused(node)) return false;
   world_.pause(names_[node], false);
   return true;
-}
-
-void world_stage::hold(std::uint32_t node, bool is_paused) {
-  nodes_[node].is_held = is_paused;
-  is_paused ? world_.pause(names_[node], true) : runner.update_pause(node);
 }
 
 // --- clocks ---

@@ -19,6 +19,7 @@ class world;
 struct node_switches {
   std::function<void(std::uint32_t node)> crash = {}; ///< its power is off already
   std::function<void(std::uint32_t node)> restart = {};
+  std::function<void(std::uint32_t node)> shut_down = {}; ///< only for steps; it calls `has_shut_down` in the end
 };
 
 /// A world has at most one stage at a time.
@@ -34,14 +35,7 @@ public:
   void run(const sim::scenario& s, std::uint64_t seed, std::vector<sim::action> schedule, sim::performer perform);
   void stop(); ///< begins no more faults
 
-  /// These are for the faults of steps, which end by other steps. `hold_paths` replaces the partitions of its last
-  /// call.
-  void hold(std::uint32_t node, bool is_paused);
-  void hold_paths(std::vector<sim::blockage> partitions);
-
-  /// Calls `shut_down`, which ends a node in good order and waits for its actors. So the node's engines recover first,
-  /// and the node counts as down for the faults that begin meanwhile.
-  void spare_during(std::uint32_t node, const callback& shut_down);
+  void has_shut_down(std::uint32_t node) { nodes_[node].is_stopping = false; }
 
   /// Returns how many more writes the programs of a node make before it crashes, or 0 if no such crash is planned.
   std::uint64_t writes_left(std::uint32_t node) const;
@@ -82,7 +76,7 @@ public:
 
 private:
   struct node_state {
-    bool is_destroyed = false, has_failed_disk = false, is_held = false, is_stopping = false;
+    bool is_destroyed = false, has_failed_disk = false, is_stopping = false;
   };
   struct planned_crash {
     sim::crash_point point;
@@ -98,6 +92,7 @@ private:
   bool offers(const sim::fault_needs&) const override { return true; }
   bool is_up(std::uint32_t node) const override;
   void crash(std::uint32_t node) override;
+  void shut_down(std::uint32_t node) override;
   void start(std::uint32_t node) override;
   bool is_paused(std::uint32_t node) const override;
   void pause(std::uint32_t node, time_ms until) override;
@@ -105,6 +100,7 @@ private:
   void set_clock(std::uint32_t node, std::int64_t ahead_ms) override;
   void fail_commit(std::uint32_t node, callback on_failure) override { failures_[node] = std::move(on_failure); }
   void block(const sim::node_sides& sides, time_ms until, bool loses) override;
+  void hold_paths(std::vector<sim::blockage> partitions) override;
   void disturb(const sim::message_fault& fault, time_ms until) override;
   void note(std::string_view kind, std::uint32_t node, bool begins) override { on_node_fault(kind, node, begins); }
   void note(const sim::action& fault, bool begins) override { on_fault(fault, begins); }

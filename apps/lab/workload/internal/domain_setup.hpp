@@ -31,7 +31,6 @@ struct domain_setup {
   psk_list keys, wrong_keys;                 ///< wrong_keys: for nodes that do not know the key
   std::vector<signed_topic_advert> topics;   ///< in the order of the scenario
   std::vector<std::vector<bool>> subscribes; ///< by topic and node
-  std::uint64_t returning = 0;               ///< number of members that left and will return
   domain_checker members;
   event_checker events;
 };

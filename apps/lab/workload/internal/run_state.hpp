@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/lab/simulation.hpp"
+#include "hanse/lab/work/work_runner.hpp"
 #include "hanse/lab/workload/internal/domain_setup.hpp"
 #include "hanse/lab/workload/internal/workload_host.hpp"
 #include "hanse/lab/world/world.hpp"
@@ -27,12 +28,15 @@ struct run_place {
   bool has_work = true;           ///< false: the judges only watch what the nodes do for others
 };
 
-struct run_state : run_place {
+struct run_state final : run_place, crew {
   run_state(const scenario& s, std::uint64_t seed, const run_place& place);
-  ~run_state();
+  ~run_state() override;
 
   time_ms now() const noexcept { return world.now_ms(); }
-  void count(std::string_view counter) { ++counters.at(counter); }
+  void after(time_ms delay, std::function<void()> action) override { world.after(delay, std::move(action)); }
+  void give(std::uint32_t node, std::string_view name, job piece) override;
+  void send(const send_work& message) override;
+  void count(std::string_view counter) override { ++counters.at(counter); }
   void record(trace_kind kind, std::uint32_t node, std::uint64_t x = 0, std::uint64_t y = 0, std::string text = {});
 
   /// Returns whether the domain's members have engines that its first member calls; see idle_engines.hpp.
@@ -57,6 +61,7 @@ struct run_state : run_place {
   time_ms healed_ms = 0;
   checker judge;
   std::unique_ptr<domain_setup> domain; ///< null if the scenario has no domain
+  work_runner work;
   trace_hash hash;
   trace_log* log = nullptr;                                     ///< may be set before the nodes start
   std::unordered_map<std::string_view, std::uint64_t> counters; ///< all counters of a run, including those that are 0

@@ -47,7 +47,6 @@ public:
 
 private:
   void perform(const action& a);
-  void send(const send_work& work);
   void probe();
   void check();
   void call_idle_engines();

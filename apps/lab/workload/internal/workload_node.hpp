@@ -4,14 +4,13 @@
 
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/lab/plan/work.hpp"
 #include "hanse/lab/workload/internal/run_state.hpp"
 
 namespace hanse::sim {
 
 class liar;
 
-class workload_node final : public workload_host, private node_observer {
+class workload_node final : public workload_host, public worker, private node_observer {
 public:
   workload_node(run_state& run, std::uint32_t index);
   ~workload_node() override;
@@ -37,8 +36,9 @@ public:
   void turn(byzantine_behaviour b);
 
   // --- work ---
-  void act(const action& a);     ///< precondition: `a` belongs to the domain
-  void foresee(const action& a); ///< a step is about to make it enter, leave, promote or expel
+  /// Runs `action` after `delay`, when no actor has work left. Calls of the node then return before time passes. A
+  /// paused node does so when it resumes, and a node that has stopped in the meantime does not.
+  void later(time_ms delay, std::function<void()> action);
   void probe_domain();
   void call_idle_engine_of(std::uint32_t node);
   void call_domain(std::uint64_t faults); ///< `faults`: how many of engines the schedule has
@@ -68,9 +68,6 @@ private:
   std::uint64_t number_reply(std::uint64_t, const message_info& m) override { return run_.number(m); }
   bool testify(const testimony& t) override;
 
-  /// Runs `action` after `delay`, when no actor has work left. Calls of the node then return before time passes. A
-  /// paused node does so when it resumes, and a node that has stopped in the meantime does not.
-  void later(time_ms delay, std::function<void()> action);
   node_options options();
   void expect_to_last(const caf::strong_actor_ptr& actor, std::string_view what);
   void drop(std::uint64_t message, errc why);
@@ -89,15 +86,18 @@ private:
   void tells_subscriber(const topic_gap& gap) override;
   void topics_follow(const identity& domain, bool is_member) override;
   void start_domain();
-  void operate();
+  expected<unit> operate();
   void operate_again();
-  void come_back_after(time_ms away_ms);
-  void promote(const promote_work& work);
-  void expel(const expel_work& work);
-  void put(std::uint64_t key);
-  void count_operation(const expected<unit>& done, std::string_view counter, std::string_view what,
-                       std::uint64_t number);
-  void publish(std::size_t topic, std::size_t size, bool ordered);
+  expected<unit> enter() override { return operate(); }
+  expected<unit> leave() override { return operate(); }
+  expected<unit> promote(const promote_work& work) override;
+  expected<unit> expel(const expel_work& work) override;
+  expected<unit> publish(const publish_work& work) override;
+  expected<std::uint64_t> read(std::uint64_t key) override;
+  expected<unit> write(std::uint64_t key, std::uint64_t number, std::function<void()> on_durable) override;
+  expected<unit> counted(expected<unit> done, std::string_view counter, std::string_view what,
+                         std::uint64_t number = 0);
+  bool is_wanted_in() const { return run_.domain->members.wants_in(index_); }
   void event_delivered(const topic_delivery& event);
 
   run_state& run_;
@@ -111,7 +111,6 @@ private:
   std::uint64_t incarnations_ = 0;
   time_ms paused_until_ = 0;
   std::uint64_t domain_calls_ = 0, domain_failures_ = 0;
-  bool enters_ = false; ///< the operator wants the node to be a member
 
   // These belong to one incarnation.
   std::unique_ptr<node> own_node_; ///< null in a guest
