@@ -217,6 +217,7 @@ private:
   }
 
   bool write_binary(const json& value) {
+    if (value.contains("$bytes") || value.contains("$identity")) return write_spelt_value(value);
     const auto data = value.is_string() ? from_base64(value.get_ref<const std::string&>()) : std::nullopt;
     if (!data) return expect("bytes in base64", value);
     out.blob(*data);
@@ -224,7 +225,8 @@ private:
   }
 
   bool write_identity(const json& value) {
-    const auto id = identity::parse(value.is_string() ? value.get<std::string>() : "");
+    const auto& text = value.contains("$identity") ? value["$identity"] : value;
+    const auto id = identity::parse(text.is_string() ? text.get<std::string>() : "");
     if (!id) return expect("an identity like \"hk1…\"", value);
     out.blob(id->wire());
     return true;
@@ -274,9 +276,10 @@ private:
       for (const auto& [key, item] : value.items())
         if (!add(key, item)) return in_field(key);
     } else {
-      if (!value.is_array()) return expect("a list of pairs", value);
-      for (std::size_t i = 0; i < value.size(); ++i) {
-        const auto& pair = value[i];
+      const auto& pairs = value.size() == 1 && value.contains("$map") ? value["$map"] : value;
+      if (!pairs.is_array()) return expect("a list of pairs", value);
+      for (std::size_t i = 0; i < pairs.size(); ++i) {
+        const auto& pair = pairs[i];
         if (!(pair.is_array() && pair.size() == 2 ? add(pair[0], pair[1]) : expect("a key and a value", pair)))
           return in_item(i);
       }

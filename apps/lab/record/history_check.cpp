@@ -1,6 +1,6 @@
 #include "hanse/lab/record/history_check.hpp"
 
-#include "hanse/crypto/bytes.hpp"
+#include "hanse/crypto/identity.hpp"
 #include "hanse/lab/search/contradiction.hpp"
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/json/json_document.hpp"
@@ -15,19 +15,27 @@
 namespace hanse::app {
 namespace {
 
-/// Returns a value as it comes back from an engine. In the plain JSON of steps, an object travels as a list of pairs,
-/// and "0x…" as bytes (node/commands/json_body.hpp).
+nlohmann::json pairs_of(const nlohmann::json& object) {
+  if (object.contains("$map")) return object["$map"];
+  auto pairs = nlohmann::json::array();
+  for (const auto& [key, item] : object.items()) pairs.push_back(nlohmann::json::array({key, item}));
+  return pairs;
+}
+
+/// Returns one form for the values that a declared type converts into each other. A map becomes its pairs, an
+/// identity "hk1…", and other bytes "0x…".
 nlohmann::json as_returned(nlohmann::json value) {
-  if (value.is_object() && !spelt_float(value)) {
-    auto pairs = nlohmann::json::array();
-    for (const auto& [key, item] : value.items()) pairs.push_back(nlohmann::json::array({key, item}));
-    value = std::move(pairs);
-  }
+  if (value.contains("$identity")) return value["$identity"];
+  if (value.contains("$bytes")) value = "0x" + field(value, "$bytes");
+  if (value.is_object() && !spelt_float(value)) value = pairs_of(value);
   if (value.is_array())
     for (auto& item : value) item = as_returned(std::move(item));
-  if (const auto* text = value.get_ptr<const std::string*>(); text && text->starts_with("0x"))
-    if (const auto data = from_hex(std::string_view{*text}.substr(2))) return "0x" + to_hex(*data);
-  return value;
+  const auto* text = value.get_ptr<const std::string*>();
+  if (!text || !text->starts_with("0x")) return value;
+  const auto data = from_hex(std::string_view{*text}.substr(2));
+  if (!data) return value;
+  const auto id = identity::decode(*data);
+  return id ? to_string(*id) : "0x" + to_hex(*data);
 }
 
 sim::call_history comparable_calls(sim::call_history history) {
@@ -63,6 +71,16 @@ std::string comparable(const std::string& value) {
   if (value.find('{') == value.npos && value.find("0x") == value.npos) return value;
   const auto parsed = parse_json(value);
   return parsed ? to_line(as_returned(*parsed)) : value;
+}
+
+bool is_as_expected(const nlohmann::json& answer, const nlohmann::json& expect) {
+  if (answer.contains("$bytes")) return as_returned(answer) == as_returned(expect);
+  if (answer.is_object() && expect.is_array()) return is_as_expected(pairs_of(answer), expect);
+  if (!answer.is_structured() || answer.type() != expect.type() || answer.size() != expect.size())
+    return answer == expect;
+  for (auto got = answer.begin(), wanted = expect.begin(); got != answer.end(); ++got, ++wanted)
+    if ((answer.is_object() && got.key() != wanted.key()) || !is_as_expected(*got, *wanted)) return false;
+  return true;
 }
 
 expected<sim::recorded_call> call_of_line(const nlohmann::json& line) {

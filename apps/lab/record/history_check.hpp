@@ -28,6 +28,10 @@ std::size_t count_calls(const sim::call_history& history, sim::call_outcome outc
 /// Returns the same JSON text for a value that a step sends and for what an engine makes of it.
 std::string comparable(const std::string& value);
 
+/// Returns whether an answer has the value that a step expects. Like a declared type, it accepts "0x…" for bytes,
+/// "hk1…" for an identity, and a list of pairs for a map.
+bool is_as_expected(const nlohmann::json& answer, const nlohmann::json& expect);
+
 /// How to judge a history.
 struct history_check {
   std::string model;                          ///< "register", "map" or "counter"

@@ -56,7 +56,7 @@ struct call_plan {
 
 /// `expect` is null if any answer is right.
 bool is_wrong(const control_result& reply, const json& expect) {
-  return reply && !expect.is_null() && *reply != expect;
+  return reply && !expect.is_null() && !is_as_expected(*reply, expect);
 }
 
 /// One attempt of a call.
@@ -93,12 +93,10 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
   bool is_sent = false, is_at_faulty = false;
   std::optional<std::size_t> number, line_number; // in the journal
   const bool keeps_line = journal.keeps_calls || plan.checked_protocols->contains(judged_in_python);
-  std::string exact_reply;
   const auto keep_line = [&] {
     if (!keeps_line) return;
     auto kept = made.line(body);
     kept["protocol"] = plan.protocol;
-    kept["exact_reply"] = exact_reply;
     line_number = journal.keep_call_line(to_line(kept), line_number);
   };
   const bool is_shown = journal.is_traced || journal.picture;
@@ -121,8 +119,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     keep_line();
     if (is_shown) made.moment = journal.show_call(from.node, "call " + to_line(body));
     if (journal.picture && line_number) journal.calls_of_lines[*line_number] = made.moment;
-    return call(w, from, identity, plan.protocol, body, plan.reliable, plan.any_security,
-                keeps_line ? &exact_reply : nullptr, plan.hedged);
+    return call(w, from, identity, plan.protocol, body, plan.reliable, plan.any_security, plan.hedged);
   };
   made.reply = send();
   auto& reply = made.reply;

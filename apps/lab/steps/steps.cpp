@@ -1,7 +1,6 @@
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/control/requests/messages.hpp"
-#include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -275,28 +274,18 @@ std::string compact(const json& value) {
 }
 
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
-                    const json& body, bool reliable, bool any_security, std::string* exact_reply, bool hedged) {
+                    const json& body, bool reliable, bool any_security, bool hedged) {
   send_request request{.destination = to,
                        .from = from.engine,
                        .reliable = reliable,
                        .hedged = hedged,
                        .expect_reply = true,
-                       .exact_reply = exact_reply != nullptr,
                        .follow_trace = false};
   HANSE_TRY(request.protocol, parse_protocol_id(protocol));
   request.timeout_ms = static_cast<std::uint32_t>(std::clamp<std::int64_t>(w.scope.left().count(), 1, ttl_max_ms));
   request.preferences.any_security = any_security;
-  if (protocol == maelstrom_protocol) { // any JSON value has to arrive unchanged
-    HANSE_TRY(request.arguments.msgpack, body_from_text(to_line(body)));
-  } else {
-    request.arguments.body.emplace(body);
-  }
-  auto asked = w.nodes.ask(from.node, request, w.scope);
-  if (!asked && asked.code() == errc::schema_mismatch && std::ranges::any_of(body, &json::is_object))
-    return error{asked.code(),
-                 asked.error().detail + "; in a scenario, write a struct of C++ as the list of its fields"};
-  HANSE_TRY(auto answer, std::move(asked));
-  if (exact_reply) *exact_reply = to_hex(answer.exact_reply.value_or(bytes{}));
+  HANSE_TRY(request.arguments.msgpack, body_from_text(to_line(body)));
+  HANSE_TRY(const auto answer, w.nodes.ask(from.node, request, w.scope));
   return spelt_results(answer);
 }
 

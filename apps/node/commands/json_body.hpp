@@ -1,5 +1,5 @@
 // The two forms of a body at the node's sockets. "msgpack" is the body itself, and loses nothing. "body"
-// is plain JSON, for scenarios and scripts: identities are their text, other bytes are "0x…",
+// is plain JSON, for programs without msgpack: identities are their text, other bytes are "0x…",
 // infinity and NaN are spelt with "$float", and any other object becomes a list of pairs.
 #pragma once
 

@@ -11,6 +11,7 @@
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/routes.hpp"
 #include "hanse/lab/agent/disk_rewind.hpp"
+#include "hanse/text/json/body_text.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <fstream>
@@ -180,6 +181,11 @@ private:
     return error{errc::no_route, "nobody here knows where that is"};
   }
 
+  static json arguments_in(json request) {
+    spell_out_body(request, "body");
+    return request.at("body");
+  }
+
   control_result send(const json& r) {
     const std::string protocol = r.at("protocol");
     if (protocol.starts_with("fake-drop/")) {
@@ -190,7 +196,7 @@ private:
     auto local = find(r.at("destination"));
     if (!local) return forward(r);
     if (protocol.find("/1") == std::string::npos) return error{errc::unsupported_version, "only 1.0 here"};
-    HANSE_TRY(auto reply, handle(*local, r.at("body")));
+    HANSE_TRY(auto reply, handle(*local, arguments_in(r)));
     return json{{"id", "1"},
                 {"trace", std::string(32, 'a')},
                 {"destination", local->identity},

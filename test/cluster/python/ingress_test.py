@@ -114,6 +114,11 @@ class Http(NodeTest):
         self.assertEqual(await self.post("/lots/find", {"number": "7"}), (200, lot))
         self.assertEqual((await self.a.remote(self.lots).find("7"))["seal"], b"\x00\xff")
 
+    async def test_a_request_may_spell_its_values_as_the_shell_does(self):
+        lot = {"product": "cake", "seal": {"$bytes": "00ff"}, "maker": {"$identity": self.identity}}
+        self.assertEqual(await self.post("/lots/add", {"number": "7", "lot": lot}), (200, 1))
+        self.assertEqual(await self.post("/lots/find", {"number": "7"}), (200, {**lot, "grams": 0, "seal": "AP8=", "maker": self.identity}))
+
     async def test_a_struct_of_cpp_has_its_names_and_its_fallbacks(self):
         job = {"text": "print", "priority": 3, "queue": "main", "tries": [], "owner": None}
         self.assertEqual(await self.post("/mirror/copy", {"text": "print"}), (200, job))

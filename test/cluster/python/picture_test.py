@@ -34,7 +34,7 @@ class Picture(unittest.TestCase):
 
     def test_arguments_and_results_have_the_names_of_their_declarations(self):
         self.assertIn('append(term: 3, batch: {entries: [{term: 1, key: "a"}, {term: 2, key: "b"}]}, '
-                      'by_name: [["first", {term: 1, key: "a"}]]) shelf/1.0', self.sent)
+                      'by_name: {first: {term: 1, key: "a"}}) shelf/1.0', self.sent)
         self.assertIn("reply to append: term: 3, is_taken: true shelf/1.0", self.sent)
 
     def test_commits_show_values_objects_and_erased_keys(self):
@@ -51,6 +51,7 @@ class Picture(unittest.TestCase):
 
     def test_a_browser_shows_markup_as_text_and_says_what_it_leaves_out(self):
         notes, rows, images = in_browser(self.page, """
+            press("End");
             const notes = says("stores");
             while (!says("detail").includes("term erased")) press("ArrowUp");
             return [notes, shownStores(), all("img").length];""")

@@ -385,7 +385,7 @@ class Judges(Test):
 
     def test_a_judge_gets_events_and_calls_with_their_types(self):
         seen = []
-        sim.run(scenario(call("report"), call("same", ["0x01", "1", None])), judge=lambda run: seen.extend(run.events() + run.calls("same")))
+        sim.run(scenario(call("report"), call("same", [{"$bytes": "01"}, "1", None])), judge=lambda run: seen.extend(run.events() + run.calls("same")))
         event, same = seen
         expected = dict(node="a", event="typed", engine="plain", number=-7, real=0.5, truth=True, nothing=None, digits="12", word="true",
                         data=b"\0", nested=[1, ("a", {"b": 2})], text="größe", at_ms=event.at_ms)

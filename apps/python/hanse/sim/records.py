@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import html
-import re
 from pathlib import Path
 from typing import Any
 
 from ..event_fields import values_of
-from ..values import unpack
+from ..values import Identity, dict_of, identity_if_possible
 
 OUTCOMES = "ok", "failed", "unknown"
 
@@ -92,19 +91,23 @@ def _event_of(line: dict[str, Any]) -> Record:
 
 
 def _call_of(line: dict[str, Any]) -> Record:
-    body, reply = _value_of(line["body"]), unpack(bytes.fromhex(line["exact_reply"])) if line["exact_reply"] else []
+    body, reply = _value_of(line["body"]), _value_of(line["reply"] or [])
     is_named = bool(body) and isinstance(body[0], str)
     return Record(at_ms=line["at_us"] / 1000, ended_ms=(line["at_us"] + line["took_us"]) / 1000, caller=line["from"],
                   to=line["to"], protocol=line["protocol"], operation=body[0] if is_named else "", arguments=body[is_named:],
                   result=reply[0] if len(reply) == 1 else tuple(reply) or None, error=line["error"], outcome=line["outcome"])
 
 
-def _value_of(plain: Any) -> Any:
-    """Reads the plain JSON of a scenario's body, which sends "0x…" as bytes, and spells infinity and NaN."""
-    if isinstance(plain, list):
-        return list(map(_value_of, plain))
-    if plain in ({"$float": "inf"}, {"$float": "-inf"}, {"$float": "nan"}):
-        return float(plain["$float"])
-    if isinstance(plain, dict):
-        return {key: _value_of(item) for key, item in plain.items()}
-    return bytes.fromhex(plain[2:]) if isinstance(plain, str) and re.fullmatch("0x([0-9a-fA-F]{2})*", plain) else plain
+def _value_of(spelt: Any) -> Any:
+    """Reads a value in the JSON of bodies, which has a spelling for each value that JSON lacks."""
+    if isinstance(spelt, list):
+        return list(map(_value_of, spelt))
+    if not isinstance(spelt, dict):
+        return spelt
+    if "$bytes" in spelt:
+        return identity_if_possible(bytes.fromhex(spelt["$bytes"]))
+    if "$identity" in spelt:
+        return Identity(spelt["$identity"])
+    if "$float" in spelt:
+        return float(spelt["$float"])
+    return dict_of([(_value_of(key), _value_of(item)) for key, item in spelt.get("$map", spelt.items())])
