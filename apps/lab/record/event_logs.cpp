@@ -6,27 +6,39 @@
 #include <ctime>
 #include <fstream>
 #include <iomanip>
-#include <optional>
-#include <set>
 #include <sstream>
 
 namespace hanse::app {
 namespace {
 
-/// Reads a line in logfmt. The fields that an engine adds come last, and may have the names of the log's own.
-std::optional<reported_event> logged_event(const std::string& line) {
-  reported_event event;
-  std::set<std::string> of_log{"time", "level", "event", "name"};
-  std::istringstream in{line};
-  for (std::string key, value; std::getline(in >> std::ws, key, '=') && in >> std::quoted(value);) {
-    if (of_log.erase(key) == 0)
-      event.add_field(key, value);
-    else if (key == "name")
-      event.name = value;
-    else if (key == "event" && value != "engine_event")
-      return std::nullopt;
+/// A line in logfmt. The fields that an engine adds come after the log's own, and may have the same names.
+class log_line {
+public:
+  explicit log_line(const std::string& text) {
+    std::istringstream in{text};
+    for (std::string key, value; std::getline(in >> std::ws, key, '=') && in >> std::quoted(value);)
+      fields.emplace_back(key, value);
   }
-  return of_log.contains("event") ? std::nullopt : std::optional{std::move(event)};
+
+  /// Removes the first field of this name, and returns its value.
+  std::string take(std::string_view name) {
+    const auto found = std::ranges::find(fields, name, &std::pair<std::string, std::string>::first);
+    if (found == fields.end()) return {};
+    auto value = std::move(found->second);
+    fields.erase(found);
+    return value;
+  }
+
+  std::vector<std::pair<std::string, std::string>> fields;
+};
+
+std::optional<reported_event> logged_event(log_line line) {
+  if (line.take("event") != "engine_event") return std::nullopt;
+  for (const auto* own : {"time", "level"}) line.take(own);
+  reported_event event;
+  event.name = line.take("name");
+  for (const auto& [key, value] : line.fields) event.add_field(key, value);
+  return event;
 }
 
 /// Returns the time of a line, or the present time if it has none.
@@ -41,6 +53,18 @@ std::chrono::system_clock::time_point logged_time(const std::string& line) {
 
 } // namespace
 
+std::optional<logged_failure> first_failure_in(const std::filesystem::path& log) {
+  constexpr std::string_view mark = " level=error event=engine_failed ";
+  std::ifstream lines{log};
+  for (std::string text; std::getline(lines, text);) {
+    const auto at = text.find(mark);
+    if (at == text.npos || text.find(" event=engine_event ") < at) continue; // an engine event may quote anything
+    log_line line{text.substr(at)};
+    return logged_failure{line.take("engine"), line.take("reason")};
+  }
+  return std::nullopt;
+}
+
 std::vector<reported_event> event_logs::read_on() {
   std::vector<reported_event> events;
   for (auto& log : logs_) {
@@ -54,7 +78,7 @@ std::vector<reported_event> event_logs::read_on() {
       const auto found = line.find(" level=info event=engine_event ");
       const auto begin = found == line.npos ? found : line.rfind("time=", found);
       const auto own = line.substr(begin == line.npos ? 0 : begin);
-      auto event = logged_event(own);
+      auto event = logged_event(log_line{own});
       if (!event) continue;
       event->at_us = (logged_time(own) - started_) / std::chrono::microseconds{1};
       event->node = log.node;

@@ -5,10 +5,18 @@
 
 #include <chrono>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace hanse::app {
+
+struct logged_failure {
+  std::string engine, reason;
+};
+
+/// Returns the first engine that has failed, according to the log of its node.
+std::optional<logged_failure> first_failure_in(const std::filesystem::path& log);
 
 /// Times count from the creation of this object. Not thread-safe.
 class event_logs {

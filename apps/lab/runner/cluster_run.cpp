@@ -12,9 +12,6 @@
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
-#include <fstream>
-#include <iomanip>
-#include <sstream>
 
 namespace hanse::app {
 namespace {
@@ -225,21 +222,6 @@ bool is_excused(const scenario_file& plan, const run_history& history, const std
   return std::ranges::any_of(plan.actions, lies) || std::ranges::any_of(history.faults, breaks_disk);
 }
 
-/// Searches the log of a process for engines that have failed, and describes the first one.
-std::optional<std::string> failed_engine_in_log(const std::string& node, const std::filesystem::path& log) {
-  constexpr std::string_view mark = " level=error event=engine_failed engine=";
-  std::ifstream lines{log};
-  for (std::string line; std::getline(lines, line);) {
-    const auto at = line.find(mark);
-    if (at == line.npos || line.find(" event=engine_event ") < at) continue; // an engine event may quote anything
-    std::istringstream fields{line.substr(at + mark.size())};
-    std::string engine, key, reason;
-    std::getline(fields >> std::quoted(engine), key, '=') >> std::quoted(reason);
-    return printable(failed_engine_in_words(node, engine, reason));
-  }
-  return std::nullopt;
-}
-
 /// Fails a run in which an engine has failed, unless a step has reported that.
 void judge_engines(cluster& nodes, run_report& report) {
   if (report.interrupted) return;
@@ -249,9 +231,11 @@ void judge_engines(cluster& nodes, run_report& report) {
     problem = found->detail;
     kind = found->kind;
   } else if (nodes.platform().has_agents && !nodes.plan().engines_may_fail) {
-    for (const auto& n : report.nodes)
-      if (!problem && !is_excused(nodes.plan(), report.history, n.name))
-        problem = failed_engine_in_log(n.name, nodes.directory() / n.name / "node.log");
+    for (const auto& n : report.nodes) {
+      if (problem || is_excused(nodes.plan(), report.history, n.name)) continue;
+      if (const auto failed = first_failure_in(n.directory / "node.log"))
+        problem = printable(failed_engine_in_words(n.name, failed->engine, failed->reason));
+    }
   }
   if (!problem) return;
   report.ok = false;

@@ -16,8 +16,12 @@ void engine_reports::follow_log(const std::string& node, std::uint32_t index, no
     };
     const auto text = [&](std::string_view name) { return find(name) == fields.end() ? "" : find(name)->second; };
     if (event == "needs_whole_node") fail(could_not_run({errc::bad_config, text("reason")}));
-    if (event == "engine_event" && run->world.has_power(node))
-      add_event(node, text("engine"), text("name"), {std::next(find("name")), fields.end()});
+    if (event == "engine_event" && run->world.has_power(node)) {
+      log_fields own; // an engine may use the names of the log's fields again
+      for (auto field = fields.begin(); field != fields.end(); ++field)
+        if (field != find("engine") && field != find("name")) own.push_back(*field);
+      add_event(node, text("engine"), text("name"), own);
+    }
     if (event == "turn_undone" && run->world.has_power(node)) note_undone_turn(node, text("engine"), text("reason"));
     if (event == "engine_failed" && run->world.has_power(node) &&
         !run->stage.has_failed_disk(index)) // that stops them all
