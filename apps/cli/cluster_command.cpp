@@ -155,6 +155,16 @@ expected<scenario_variables> variables_of(const cluster_arguments& o) {
   return variables;
 }
 
+expected<nlohmann::json> document_with_variables(const cluster_arguments& a) {
+  HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
+  HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
+  HANSE_TRY(const auto variables, variables_of(a));
+  auto document = original.root();
+  for (const auto& [name, value] : variables) set_variable(document["set"], name, value);
+  if (!a.fidelity.empty()) document["fidelity"] = a.fidelity;
+  return document;
+}
+
 std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& o, scenario_runner runner) {
   const auto variables = variables_of(o);
   auto plan =

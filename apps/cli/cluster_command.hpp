@@ -38,6 +38,9 @@ void add_fidelity_option(CLI::App& command, cluster_arguments& a);
 /// Returns the variables of `--set` and `--file`. Error: `bad_value`.
 expected<scenario_variables> variables_of(const cluster_arguments& a);
 
+/// Returns the scenario with the variables and the fidelity of the command line. Precondition: it has been read once.
+expected<nlohmann::json> document_with_variables(const cluster_arguments& a);
+
 /// Reads the scenario that the arguments name. Returns nothing after it has reported an error.
 std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& a, scenario_runner runner);
 

@@ -2,7 +2,7 @@
 //
 //   auto s = random_scenario(7);
 //   auto result = run(s, 7);                  // the same scenario and seed: the same trace_hash
-//   if (result.violation) … shrink(s, 7) …    // shrink.hpp
+//   if (result.violation) …
 #pragma once
 
 #include "hanse/crypto/hash.hpp"

@@ -172,17 +172,4 @@ TEST_CASE("problems of domains and topics are reported with their place") {
   }
 }
 
-TEST_CASE("the schedule of a domain that fails to settle shrinks, and still fails") {
-  auto s = lively(6000);
-  s.converge_ms = 4000; // joining takes longer than that
-  s.links = {{}};
-  s.links[0].path.latency_min = s.links[0].path.latency_max = 1500;
-  const auto whole = plan(s, 2);
-  REQUIRE(run(s, 2, whole).violation.has_value());
-  const auto small = shrink(s, 2, whole, {60, {}});
-  REQUIRE(small.result.violation.has_value());
-  CHECK(small.schedule.size() < whole.size());
-  CHECK(run(s, 2, small.schedule).trace_hash == small.result.trace_hash);
-}
-
 } // namespace domain_run_test

@@ -22,6 +22,15 @@ std::vector<action> numbered(std::uint32_t count) {
   return out;
 }
 
+/// Tries one candidate at a time.
+std::vector<action> minimize(std::vector<action> schedule, std::size_t runs_max,
+                             const std::function<bool(const std::vector<action>&)>& fails) {
+  const auto first_failing = [&](const std::vector<std::vector<action>>& one) {
+    return fails(one.front()) ? std::optional<std::size_t>{0} : std::nullopt;
+  };
+  return sim::minimize(std::move(schedule), {first_failing, runs_max});
+}
+
 bool has(const std::vector<action>& schedule, time_ms at) {
   return std::any_of(schedule.begin(), schedule.end(), [at](const action& a) { return a.at == at; });
 }
@@ -117,11 +126,13 @@ TEST_CASE("a run that does not converge shrinks to a schedule that still does no
   s.links[0].path.latency_min = s.links[0].path.latency_max = 4000;
   s.faults = {test::fault(fault_kind::loss, 100)};
   const auto whole = plan(s, 9);
-  const auto small = shrink(s, 9, whole, {60, {}});
-  REQUIRE(small.result.violation.has_value());
-  CHECK(small.result.violation->what == invariant::converges);
-  CHECK(small.schedule.size() < whole.size());
-  CHECK(run(s, 9, small.schedule).trace_hash == small.result.trace_hash);
+  const auto never_converges = [&](const std::vector<action>& schedule) {
+    const auto found = run(s, 9, schedule).violation;
+    return found && found->what == invariant::converges;
+  };
+  const auto small = minimize(whole, 60, never_converges);
+  CHECK(small.size() < whole.size());
+  CHECK(never_converges(small));
 }
 
 } // namespace shrink_test

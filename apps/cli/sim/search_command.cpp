@@ -488,17 +488,6 @@ private:
   bool has_judged_faults_ = false; ///< a run with faults has had a verdict
 };
 
-/// Returns the scenario with the variables and the fidelity of the command line. Precondition: it has been read once.
-expected<json> document_with_variables(const search_arguments& a) {
-  HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
-  HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
-  HANSE_TRY(const auto variables, variables_of(a));
-  auto document = original.root();
-  for (const auto& [name, value] : variables) set_variable(document["set"], name, value);
-  if (!a.fidelity.empty()) document["fidelity"] = a.fidelity;
-  return document;
-}
-
 /// Returns the result of a shard. Each shard is a search of its own, and the first one has the seeds of the user.
 std::optional<json> search_shard(command_context& c, search_arguments a, const scenario_file& plan,
                                  const json& document, shard_store& store) {

@@ -114,11 +114,7 @@ void write_trace(command_context& c, const std::string& file, const sim::trace_l
 
 /// Returns the scenario's file with what the command line changes in it.
 expected<nlohmann::json> document_of(const cluster_arguments& a, const scenario_file& file) {
-  HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
-  HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
-  HANSE_TRY(const auto variables, variables_of(a));
-  auto document = original.root();
-  for (const auto& [name, value] : variables) set_variable(document["set"], name, value);
+  HANSE_TRY(auto document, document_with_variables(a));
   if (document.contains("contacts")) document["contacts"] = file.scenario.contacts;
   if (file.scenario.domain) document["domain"]["introducers"] = file.scenario.domain->introducers;
   for (std::size_t i = 0; i < file.scenario.groups.size(); ++i)

@@ -146,12 +146,4 @@ std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::ve
   return minimize_parts(parts, {}, with_parts, trials, passes);
 }
 
-std::vector<action> minimize(std::vector<action> schedule, std::uint32_t runs_max,
-                             const std::function<bool(const std::vector<action>&)>& fails) {
-  const auto first_failing = [&](const std::vector<std::vector<action>>& one) {
-    return fails(one.front()) ? std::optional<std::size_t>{0} : std::nullopt;
-  };
-  return minimize(std::move(schedule), {first_failing, runs_max});
-}
-
 } // namespace hanse::sim

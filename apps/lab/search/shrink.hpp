@@ -2,23 +2,9 @@
 // & Hildebrandt, "Simplifying and Isolating Failure-Inducing Input" (IEEE TSE 2002).
 #pragma once
 
-#include "hanse/lab/simulation.hpp"
+#include "hanse/lab/plan/plan.hpp"
 
 namespace hanse::sim {
-
-struct shrink_options {
-  std::uint32_t runs_max = 400;    ///< maximum number of simulated runs
-  std::function<bool()> stop = {}; ///< called before every run; true ends the search with the best result so far
-};
-
-struct shrunk {
-  std::vector<action> schedule; ///< violates the same invariant
-  run_result result;            ///< of that schedule
-  std::uint32_t runs = 0;
-};
-
-/// Precondition: `run(s, seed, schedule)` violates an invariant.
-shrunk shrink(const scenario& s, std::uint64_t seed, std::vector<action> schedule, const shrink_options& options = {});
 
 /// The numbers of some parts of a run, ascending.
 using part_numbers = std::vector<std::size_t>;
@@ -49,9 +35,5 @@ part_numbers needed_parts(std::size_t count, const std::vector<part_numbers>& gu
 /// and then single nodes of partitions. Precondition: the schedule fails.
 std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials,
                              shrink_passes passes = shrink_passes::all);
-
-/// The same with one run at a time. Calls `fails` at most `runs_max` times.
-std::vector<action> minimize(std::vector<action> schedule, std::uint32_t runs_max,
-                             const std::function<bool(const std::vector<action>&)>& fails);
 
 } // namespace hanse::sim
