@@ -3,8 +3,8 @@
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
-#include "hanse/lab/record/coverage_points.hpp"
 #include "hanse/lab/record/run_record.hpp"
+#include "hanse/lab/search/coverage_points.hpp"
 
 #include <algorithm>
 
@@ -107,7 +107,8 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   for (const auto& event : report.history.events) ++t.events[event.name];
   t.work_ms = static_cast<time_ms>(report.history.ended_us - report.history.work_began_us.value_or(0)) / 1000;
   t.event_faults = report.history.event_faults;
-  t.coverage = sim::coverage_points_of(report.history, plan.scenario, plan.seed.value_or(1));
+  t.coverage = sim::coverage_points_of(report.history.moments, report.history.work_began_us.value_or(0), plan.scenario,
+                                       plan.seed.value_or(1));
   t.handlers = handlers_of(report.history, plan.scenario);
   if (report.simulated) t.round_fields = report.simulated->round_fields;
   if (report.simulated) t.undone_turns = report.simulated->undone_turns;

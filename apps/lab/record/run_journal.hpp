@@ -9,6 +9,7 @@
 #include "hanse/lab/plan/counts.hpp"
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/lab/record/event_logs.hpp"
+#include "hanse/lab/search/trace_moment.hpp"
 
 #include <atomic>
 #include <deque>
@@ -53,18 +54,7 @@ struct protocol_sample {
   std::uint64_t messages = 0, bytes = 0; ///< the bytes of their arguments
 };
 
-/// One thing that has happened, as the search and the text trace read it.
-struct trace_moment {
-  std::int64_t at_us = 0;
-  std::string what; ///< sent, received, lost, refused, commit, event, call, answer, fault, recovery, violation
-  std::string node;
-  std::string text = {};
-  std::string peer = {};     ///< the other end of a message
-  std::string key = {};      ///< is the same for a message and its arrival, and for a fault and its end
-  bool is_own = false;       ///< a message of Hanse's own protocols
-  std::string label = {};    ///< the handler of a message, or the name of an event
-  std::string protocol = {}; ///< of a message
-};
+using sim::trace_moment;
 
 struct run_history {
   std::optional<std::int64_t> work_began_us; ///< when the first load or schedule began

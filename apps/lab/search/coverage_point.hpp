@@ -1,4 +1,4 @@
-// What a search knows of the runs so far. ../record/coverage_points.hpp finds these points in the record of a run.
+// What a search knows of the runs so far. coverage_points.hpp finds these points in the record of a run.
 #pragma once
 
 #include "hanse/lab/plan/plan.hpp"

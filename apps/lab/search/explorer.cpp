@@ -42,11 +42,20 @@ std::optional<attempt> explorer::next() {
   const auto seed = first_seed_ + attempts_;
   // No feature shows whether a lie was believed, so faulty replicas gain less from varied runs.
   const auto varied_every = has_liars(scenario_) ? 4U : 3U;
-  const auto* from = ++attempts_ % varied_every != 0 || places_.empty() ? nullptr : &rare_place();
-  auto next = from ? attempt{from->run->seed, {vary(*from), {}}} : attempt{seed, fresh_faults(seed)};
+  auto next = ++attempts_ % varied_every != 0 || places_.empty() ? attempt{seed, fresh_faults(seed)} : vary_rare_run();
   if (scenario_.fidelity == fidelity_level::engines)
     std::erase_if(next.faults.schedule, [](const action& a) { return a.needs().whole_nodes; });
   return next;
+}
+
+std::optional<attempt> explorer::next_variation() {
+  for (auto& result : std::exchange(results_, {})) keep(std::move(result));
+  return places_.empty() ? std::nullopt : std::optional{vary_rare_run()};
+}
+
+attempt explorer::vary_rare_run() {
+  const auto& from = rare_place();
+  return {from.run->seed, {vary(from), {}}};
 }
 
 fault_plan explorer::fresh_faults(std::uint64_t seed) {

@@ -48,6 +48,9 @@ public:
   /// Returns the faults of a run that begins anew. The first seed has only those of the scenario.
   fault_plan fresh_faults(std::uint64_t seed);
 
+  /// Varies one of all the runs so far, for a caller that makes one run at a time, and begins new ones itself.
+  std::optional<attempt> next_variation();
+
   /// Takes the results in the order of their attempts.
   void learn(attempt_result result) { results_.push_back(std::move(result)); }
 
@@ -67,6 +70,7 @@ private:
   std::uint64_t adversary_percent() const;
   action adversary_from(time_ms at);
   std::vector<action> vary(const place& from);
+  attempt vary_rare_run();
   void keep(attempt_result result);
   const place& rare_place();
 

@@ -4,8 +4,7 @@
 #include "hanse/lab/faults/crash_faults.hpp"
 #include "hanse/lab/faults/path_faults.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
-#include "hanse/lab/search/explorer.hpp"
-#include "hanse/lab/search/random_faults.hpp"
+#include "hanse/lab/world/internal/planned_faults.hpp"
 #include "hanse/lab/world/recorder/picture_recorder.hpp"
 #include "hanse/lab/world/world_stage.hpp"
 
@@ -47,7 +46,9 @@ void draw_faults(world& w, const sim::scenario& s, world_stage& stage) {
 }
 
 /// `deeds` gets single faults that repeat what an adversary has done, also if the test fails meanwhile.
-void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan, std::vector<sim::action>* deeds = nullptr) {
+/// `caused` gets the faults that events set off.
+void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan, std::vector<sim::action>* deeds = nullptr,
+              std::vector<sim::action>* caused = nullptr) {
   s.faults = plan.event_rules;
   std::vector<sim::action> kept;
   for (const auto& fault : plan.schedule)
@@ -58,6 +59,7 @@ void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan, std::vecto
   draw_faults(w, s, stage);
   stage.run(s, w.random().below(UINT32_MAX), std::move(kept), [&](const sim::action& fault, bool is_caused) {
     if (is_caused && !is_kept(w, s, fault)) return;
+    if (is_caused && caused) caused->push_back(fault);
     w.note("fault " + describe(fault, s));
     if (is_caused && fault.is<sim::crash_fault>()) // before a commit
       return stage.runner.reboot(fault.node(), fault.length());
@@ -131,21 +133,23 @@ void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_m
 }
 
 /// Draws the faults of a run as the search does, and replaces their adversary if the search asks for that.
-class planned_faults {
-public:
-  static void run(world& w, sim::scenario s) {
-    sim::search_setup known{.has_engine_messages = true};
-    for (const auto& event : w.events()) ++known.events[event.name];
-    const auto seed = 1 + w.random().below(UINT32_MAX);
-    auto plan = sim::explorer{s, seed - 1, std::move(known)}.fresh_faults(seed);
-    if (w.deeds_.size() < w.scripts_.size()) {
-      std::erase_if(plan.schedule, std::mem_fn(&sim::action::is<sim::adversary_fault>));
-      plan.schedule.append_range(w.scripts_[w.deeds_.size()]);
-      std::ranges::stable_sort(plan.schedule, {}, &sim::action::at);
-    }
-    run_plan(w, std::move(s), plan, &w.deeds_.emplace_back());
+void planned_faults::run(world& w, sim::scenario s) {
+  planned_faults alone;
+  auto& planned = w.planned_ ? *w.planned_ : alone;
+  s.crash_within_ms = 0; // as in a scenario with engines, so that a crash can aim at one step
+  sim::search_setup known{.has_engine_messages = true};
+  for (const auto& event : w.events()) ++known.events[event.name];
+  const auto seed = 1 + w.random().below(UINT32_MAX);
+  const auto call = planned.deeds.size();
+  auto plan = call == 0 && planned.varied ? *planned.varied : sim::explorer{s, seed - 1, known}.fresh_faults(seed);
+  if (call < planned.scripts.size()) {
+    std::erase_if(plan.schedule, std::mem_fn(&sim::action::is<sim::adversary_fault>));
+    plan.schedule.append_range(planned.scripts[call]);
+    std::ranges::stable_sort(plan.schedule, {}, &sim::action::at);
   }
-};
+  if (call == 0) planned.first = first_call{s, std::move(known), w.now_ms(), plan.schedule};
+  run_plan(w, std::move(s), plan, &planned.deeds.emplace_back(), call == 0 ? &planned.first->performed : nullptr);
+}
 
 void run_with_random_faults(world& w, time_ms duration) {
   w.expect(duration > 0 && !w.node_names().empty(), "faults can happen: they need time and nodes");

@@ -13,7 +13,7 @@ void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_m
 
 /// The same with faults that the seed chooses, as `hanse sim search` does: an adversary, a storm, or a few at random
 /// times. Some of them follow the events that the engines have reported so far, so let the engines work for a while
-/// first.
+/// first. A search also varies the faults of a test's first call, from the rare states that its runs have reached.
 void run_with_random_faults(world& w, time_ms duration);
 
 } // namespace hanse::test

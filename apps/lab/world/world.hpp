@@ -75,6 +75,7 @@ struct node_backup;
 class faulty_replicas;
 class picture_recorder;
 class wiring;
+class planned_faults;
 class seed_runs;
 using kept_faults = std::optional<std::set<std::size_t>>; ///< by number; nullopt: all
 
@@ -397,8 +398,7 @@ private:
   time_ms slept_ms_ = 0;
   bool has_own_clocks_ = false, acts_without_delay_ = false;
   kept_faults kept_faults_;
-  /// For each call of `run_with_random_faults`: single faults that replace its adversary, and those that could.
-  std::vector<std::vector<sim::action>> scripts_, deeds_;
+  planned_faults* planned_ = nullptr; ///< null outside of a search
   seed_runs* search_ = nullptr;
   std::optional<sim::computing_costs> costs_;
   bool has_strangers_ = false;
@@ -421,10 +421,12 @@ struct finding {
   std::set<std::size_t> faults;      ///< faults that the failure needs
   std::vector<std::string> in_words; ///< descriptions of these faults
   std::vector<std::string> trace;
-  bool is_scripted = false; ///< single faults have replaced an adversary
+  bool is_scripted = false;    ///< single faults have replaced an adversary
+  std::uint64_t variation = 0; ///< counts the runs in which the search has varied the faults of a seed; 0: this is none
 };
 
-/// Runs a test with one seed after the other until it fails. Then leaves out the faults that the failure does not need.
+/// Runs a test with one seed after the other until it fails. If the test calls `run_with_random_faults`, a run with
+/// varied faults follows every second seed. Then leaves out the faults that the failure does not need.
 std::optional<finding> find_failure(const std::function<void(world&)>& test, const search_options& options = {});
 
 /// For `main`: prints what `find_failure` finds, its story and how to replay it, and writes its picture to

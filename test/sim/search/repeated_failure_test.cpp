@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include <cstdlib>
 #include <filesystem>
 #include <iostream>
 #include <regex>
@@ -48,7 +49,7 @@ private:
   int last_ = 0;
 };
 
-void no_number_is_skipped(world& w) {
+void count_under_faults(world& w) {
   for (const auto& [name, other] : {std::pair{"a", "b"}, std::pair{"b", "a"}})
     w.start(name, [&w, name, other](hanse::node& n) {
       REQUIRE(n.spawn_engine<counting_peer>({.key = w.key(name), .peers = {{"peer", w.key(other).identity()}}}));
@@ -56,6 +57,10 @@ void no_number_is_skipped(world& w) {
   w.run_for(500);
   w.call(w["a"].remote<counting_peer>(w.key("a").identity()).count());
   hanse::test::run_with_random_faults(w, 1500);
+}
+
+void no_number_is_skipped(world& w) {
+  count_under_faults(w);
   const auto has = [&w](const char* word) {
     return std::ranges::any_of(w.trace(), [&](auto& line) { return line.contains(word); });
   };
@@ -70,9 +75,30 @@ TEST_CASE("what an adversary has done is shrunk to one lost message, which the s
   std::smatch found;
   REQUIRE(std::regex_search(
       said, found,
-      std::regex{"skipped\n  fault \\d+: drop a loses [^\n]*\nThese[^$]*see it in (\\S+)\n.*=\\d+\\+\\d+\n$"}));
+      std::regex{"skipped\n  fault \\d+: drop a loses [^\n]*\nThese[^$]*see it in (\\S+)\n.*=[\\dv]+\\+\\d+\n$"}));
   CHECK(std::filesystem::remove(found[1].str()));
   CHECK(std::regex_search(said, std::regex{R"(sends hear\(\d+\) to b \(lost\)[^!]*! +reports gap)"}));
+}
+
+TEST_CASE("a search varies the faults of a run from one of its steps on, and HANSE_SEED repeats the varied run") {
+  std::map<std::uint64_t, std::vector<std::string>> first_faults; // by seed
+  const auto has_the_faults_of_its_seed = [&](world& w) {
+    const auto seed = w.random().next_u64();
+    count_under_faults(w);
+    const auto& own = first_faults.try_emplace(seed, w.faults_so_far()).first->second;
+    w.expect(w.faults_so_far() == own, "a seed has one set of faults");
+  };
+  const auto said = failure_of(has_the_faults_of_its_seed, 8);
+  INFO(said);
+  std::smatch found;
+  REQUIRE(std::regex_search(said, found, std::regex{R"(see it in (\S+)\nreplay with HANSE_SEED=(1v\d+\S*)\n$)"}));
+  CHECK(std::filesystem::remove(found[1].str()));
+  first_faults.clear();
+  ::setenv("HANSE_SEED", found[2].str().c_str(), 1);
+  const auto again = failure_of(has_the_faults_of_its_seed);
+  ::unsetenv("HANSE_SEED");
+  CHECK(again == said);
+  CHECK(std::filesystem::remove(found[1].str()));
 }
 
 TEST_CASE("a failure that needs the static variables of earlier seeds is said not to repeat") {

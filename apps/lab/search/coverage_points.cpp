@@ -1,4 +1,4 @@
-#include "hanse/lab/record/coverage_points.hpp"
+#include "hanse/lab/search/coverage_points.hpp"
 
 #include "hanse/crypto/random.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
@@ -55,7 +55,7 @@ public:
       nodes_.resize(nodes_.size() + s.groups[group].count, {.group = group});
   }
 
-  void add(const app::trace_moment& m) {
+  void add(const trace_moment& m) {
     if (m.is_own && !scenario_.domain) return; // with a domain, Hanse's own protocols are under test
     const std::string_view what = m.what;
     if (what == "sent") sent_[m.key] = &m;
@@ -91,7 +91,7 @@ private:
   }
 
   /// `content` has the name and the values of the step.
-  void add_step(const app::trace_moment& m, const app::trace_moment& content) {
+  void add_step(const trace_moment& m, const trace_moment& content) {
     const auto at = static_cast<time_ms>(std::max<std::int64_t>(0, m.at_us - origin_us_)) / 1000;
     const auto number = number_of(m.node);
     if (at >= calm_ms_ || number == any_node) return;
@@ -114,7 +114,7 @@ private:
       note("under", feature_hash({feature_hash(faults_.back()->key), faults_.back()->node == m.node}));
   }
 
-  void end_fault(const app::trace_moment& end) {
+  void end_fault(const trace_moment& end) {
     std::erase_if(faults_, [&](const auto* fault) { return fault->key == end.key && fault->node == end.node; });
     if (const auto number = number_of(end.node); number != any_node && end.key != "pause") {
       ++nodes_[number].incarnation;
@@ -171,16 +171,17 @@ private:
   std::unordered_map<std::uint64_t, std::uint64_t> peaks_;              ///< by field, over all nodes
   std::unordered_map<std::uint64_t, std::uint64_t> first_values_;       ///< by the step and its earlier numbers
   std::unordered_map<std::uint64_t, std::set<std::uint64_t>> versions_; ///< by the step and its first number
-  std::unordered_map<std::string_view, const app::trace_moment*> sent_; ///< by key
-  std::vector<const app::trace_moment*> faults_;                        ///< those that last
+  std::unordered_map<std::string_view, const trace_moment*> sent_;      ///< by key
+  std::vector<const trace_moment*> faults_;                             ///< those that last
   std::map<std::uint64_t, coverage_point> found_;                       ///< by feature
 };
 
 } // namespace
 
-std::vector<coverage_point> coverage_points_of(const app::run_history& run, const scenario& s, std::uint64_t seed) {
-  coverage_finder finder{s, seed, run.work_began_us.value_or(0)};
-  for (const auto& moment : run.moments) finder.add(moment);
+std::vector<coverage_point> coverage_points_of(const std::deque<trace_moment>& moments, std::int64_t origin_us,
+                                               const scenario& s, std::uint64_t seed) {
+  coverage_finder finder{s, seed, origin_us};
+  for (const auto& moment : moments) finder.add(moment);
   return finder.coverage();
 }
 
