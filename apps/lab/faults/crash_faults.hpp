@@ -3,9 +3,19 @@
 
 #include "hanse/lab/plan/fault_type.hpp"
 
+#include <format>
+
 namespace hanse::sim {
 
 inline constexpr time_ms write_within_ms = 500; ///< a crash waits at most this long for the writes of a program
+
+/// Describes a crash. It avoids the word "commit", because many protocols have commits of their own.
+inline std::string crash_in_words(const scenario& s, std::uint32_t node, time_ms down_ms, const crash_point& point) {
+  auto words = std::format("{}, down_ms {}", node_name(s, node), down_ms);
+  if (point.writes > 0) return words + std::format(", after {} writes of its program", point.writes);
+  if (point.commits > 0) words += std::format(", after {} writes to its disk", point.commits);
+  return point.is_written ? words + ", during a write that reaches the disk" : words;
+}
 
 struct crash_fault {
   std::uint32_t node = 0;
@@ -15,6 +25,7 @@ struct crash_fault {
   static std::string_view name() { return "crash"; }
   fault_needs needs() const { return {.whole_nodes = false, .simulator = point.writes > 0}; }
   time_ms lingers_ms(const scenario& s) const { return point.writes > 0 ? write_within_ms : s.crash_within_ms; }
+  std::string in_words(const scenario& s, time_ms) const { return crash_in_words(s, node, down_ms, point); }
   action_keys keys() {
     return {{"node", &node},
             {"commits", &point.commits},

@@ -13,6 +13,7 @@ struct disk_loss_fault {
   static std::string_view name() { return "disk_loss"; }
   static fault_needs needs() { return {.simulator = true}; }
   static time_ms lingers_ms(const scenario& s) { return s.crash_within_ms; }
+  std::string in_words(const scenario& s, time_ms) const { return crash_in_words(s, node, down_ms, point); }
   action_keys keys() {
     return {{"node", &node}, {"commits", &point.commits}, {"down_ms", &down_ms}, {"last_one_done", &point.is_written}};
   }

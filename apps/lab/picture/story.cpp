@@ -52,9 +52,10 @@ private:
     return distance + (effects.empty() ? 0.5F : 0) - (reports ? 1.0F : 0) - (takes_lie && !effects.empty() ? 4.0F : 0);
   }
 
-  /// Returns the blamed calls, the last faults, the nearest steps, and the last step with each kind of event.
+  /// Returns the blamed calls, the last faults and restarts, the nearest steps, and the last step with each kind of
+  /// event.
   std::set<std::size_t> chosen() {
-    std::vector<std::size_t> steps, faults;
+    std::vector<std::size_t> steps, faults, restarts;
     std::set<std::size_t> told;
     std::map<std::string, std::size_t> last_reports; // by the event's name
     for (std::size_t i = 0; i < causes_.end; ++i) {
@@ -66,6 +67,7 @@ private:
       if (m.is_step() && !standing.is_repeated && standing.distance <= told_distance_max) steps.push_back(i);
       const bool shows_at_messages = m.label == "drop" || m.label == "delay" || m.label == "adversary";
       if (m.kind >= moment_kind::fault && !shows_at_messages) faults.push_back(i);
+      if (m.kind == moment_kind::start && !m.text.empty()) restarts.push_back(i);
       const auto cause = causes_.index_of(m.cause);
       if (m.kind == moment_kind::event && cause != causes_.none) last_reports[m.label] = cause;
       if (standing.is_blamed && (cause == causes_.none || !moments_[cause].is_step() || m.kind == moment_kind::answer))
@@ -80,6 +82,7 @@ private:
       for (const auto& line : std::exchange(lines_, {})) size += line.size();
     }
     told.insert_range(faults | std::views::reverse | std::views::take(told_faults_max));
+    told.insert_range(restarts | std::views::reverse | std::views::take(told_faults_max));
     told.insert_range(last_reports | std::views::values | std::views::take(told_effects_max));
     return told;
   }

@@ -77,6 +77,7 @@ class Pictures(Case):
     def test_each_step_shows_the_stores_of_its_moment(self):
         self.draw_two_votes()
         steps, at_end, way_back = in_browser("run.html", """
+            press("End");
             const look = () => [says("detail"), shownStores()], at_end = look(), steps = [], way_back = [];
             press("ArrowUp");
             for (let i = 0; i < 9 && !says("detail").includes("voted round="); ++i) press("ArrowUp"); // rows of the same instant
@@ -90,7 +91,7 @@ class Pictures(Case):
             return [steps, at_end, way_back];""")
         rounds = {}
         for detail, (head, *rows) in steps:
-            if commit := re.match(r"(?s)\S+ s (\S+) +j commits.*^voted_round(?: =|: \d+ →) (\d+)$", detail, re.M):
+            if commit := re.match(r"(?s)\S+ s (\S+) +j stores.*^voted_round(?: =|: \d+ →) (\d+)$", detail, re.M):
                 rounds[commit[1]] = commit[2]
             shown = next((row for row in rows if row[0] == "voted_round"), [])
             self.assertEqual({node.split()[0]: value for node, value in zip(head[1:], shown[1:]) if value}, rounds, detail)
@@ -130,10 +131,21 @@ class Pictures(Case):
             self.assertEqual(way_back(trace, answer), [("answer", door), ("received", door), ("sent", "office"), ("received", "office"),
                                                        ("sent", door), ("call", door)])
         self.assertTrue(any("lost" in m.get("note", "") and "arrival" in m for m in copies_in(trace, "")))
-        rows, lost = in_browser("run.html", """return [says("position"), all("#picture .arrow.lost").length];""", "1400,4000")
+        rows, lost = in_browser("run.html", """press("End"); return [says("position"), all("#picture .arrow.lost").length];""", "1400,4000")
         causes = [m for m in trace["moments"] if m.get("is_cause")]
         self.assertEqual(rows, f"row {len(causes)} of {len(causes)}")
         self.assertEqual(lost, sum(m["what"] == "sent" and "arrives_us" not in m for m in causes))
+
+    def test_the_picture_opens_on_the_first_row_that_the_check_blames_however_far_the_failure_is(self):
+        wrong = {"do": "check_events", "event": "voted", "by": ["node"], "same": ["round"]}
+        self.run_scenario("sim", replicas(steps=[{"do": "wait", "duration_ms": 300}, wrong]), "--trace", "run.html", status=1)
+        first, in_sight, second = in_browser("run.html", """
+            const opened = [says("detail"), all("#picture rect.evidence").length];
+            press("Enter");
+            return [...opened, says("detail")];""", "1200,600")
+        self.assertIn("voted round=1", first)
+        self.assertGreater(in_sight, 0)
+        self.assertIn("voted round=2", second)
 
     def test_a_timer_leads_back_to_the_step_that_has_set_it(self):
         silence = {"at_ms": 100, "do": "drop", "node": "replica1", "until_ms": 500}

@@ -89,6 +89,6 @@ function showStores(moment) {
   panel.replaceChildren();
   if (!moment) return;
   for (const engine of engines.slice(0, TABLES_MAX)) addTable(panel, engine, tables.get(engine), moment);
-  if (engines.length > TABLES_MAX) addHtml(panel, "p", `${engines.length - TABLES_MAX} more engines are shown only at their commits.`, "note");
+  if (engines.length > TABLES_MAX) addHtml(panel, "p", `${engines.length - TABLES_MAX} more engines are shown only in the rows in which they store.`, "note");
   panel.scrollTo(scrollLeft, scrollTop);
 }

@@ -82,7 +82,7 @@ function textOf(moment, isWhole) {
   if (what === "start") return `${note}starts ${text}`;
   if (what !== "store") return note + text;
   const changes = changesInWords(moment, (value) => isWhole || withShortHashes(value).length <= OLD_VALUE_MAX);
-  return `${moment.store.name} ${text || "commits"}` + (isWhole ? `\n${changes.join("\n")}` : `  ${changes.join(";  ")}`);
+  return `${moment.store.name} ${text || "stores"}` + (isWhole ? `\n${changes.join("\n")}` : `  ${changes.join(";  ")}`);
 }
 
 // Names the lanes. A name that is wider than its lane stands upright, and lanes that are too narrow for that stay unnamed.
@@ -183,18 +183,20 @@ function reveal(moment) {
   select(moment);
 }
 
+const blamed = trace.moments.filter((moment) => moment.evidence);
 const steps = {
   first: {key: "Home", take: () => stepTo(0)},
   back: {key: "ArrowUp", take: () => stepTo(current.row - 1)},
   next: {key: "ArrowDown", take: () => stepTo(current.row + 1)},
   last: {key: "End", take: () => stepTo(rows.length)},
   cause: {key: "ArrowLeft", take: () => reveal(current.cause)},
+  blamed: {key: "Enter", take: () => reveal(blamed.find((moment) => moment.row > current.row) ?? blamed[0])},
   arrival: {key: "ArrowRight", take: () => reveal(current.arrival)},
 };
 for (const [id, {take}] of Object.entries(steps)) byId(id).onclick = () => current && take();
 document.onkeydown = (event) => {
   const id = Object.keys(steps).find((id) => steps[id].key === event.key);
-  if (!id || event.target.type === "search" || event.altKey || event.ctrlKey || event.metaKey) return;
+  if (!id || event.target.type === "search" || (event.key === "Enter" && event.target.closest("button, summary")) || event.altKey || event.ctrlKey || event.metaKey) return;
   event.preventDefault();
   byId(id).click();
 };
@@ -219,4 +221,8 @@ for (const id of ["brief", "engines", "filter", "own", "commits"]) byId(id).onin
 byId("keys").oninput = () => showStores(current);
 main.onscroll = draw;
 window.onresize = () => select();
-select();
+byId("blamed").hidden = blamed.length === 0;
+// The faulty step usually lies at or before the first row that the check blames, which may be far from the failure.
+select(blamed[0]);
+if (blamed.length > 0) main.scrollTop = blamed[0].row * ROW - 0.7 * main.clientHeight;
+draw();
