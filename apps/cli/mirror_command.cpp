@@ -32,9 +32,14 @@ void node_recover(command_context& c, const mirror_command_options& o) {
   if (!done) return c.fail("recover the node", done.error());
   std::vector<std::string> lost;
   for (const auto& root : done->unreplicated_puts) lost.push_back(part_of_capability(root));
-  c.print({{"set_aside", done->set_aside.string()}, {"puts_without_replica", lost}}, [&] {
+  const nlohmann::json result{{"server", done->source.name},
+                              {"last_commit", done->source.last_commit},
+                              {"set_aside", done->set_aside.string()},
+                              {"puts_without_replica", lost}};
+  c.print(result, [&] {
     c.out << "recovered, and no other machine can commit; start it with `hanse node run "
           << shell_word(node->first.file.string()) << "`\n";
+    c.out << "The data is that of " << done->source.name << ", up to commit " << done->source.last_commit << ".\n";
     if (!done->set_aside.empty()) c.out << "The outdated data is in " << done->set_aside.string() << ".\n";
     c.out << "The node will fetch the files that it had put from their replicas.\n";
     if (!lost.empty()) c.out << "These puts had no replica. Each line is a part of a capability:\n";

@@ -686,7 +686,16 @@ node_finding examine_mirror(const mirror_status& mirror) {
   if (mirror.is_given_up)
     return as_hint(finding("mirror", false, "the mirror was given up, so a lost disk loses data",
                            "Restart the node to fill the mirror again, or remove the setting \"mirror\"."));
-  return as_hint(finding("mirror", mirror.is_whole, mirror.is_whole ? "it has every commit" : "it is being filled",
+  const auto server = mirror.server();
+  const auto where = mirror.is_whole ? "it has every commit, on " + server.name + "; the last is " + server.last_commit
+                                     : "it is being filled, on " + server.name;
+  if (!server.has_fsync)
+    return finding("mirror", false, where + "; but that server runs without fsync",
+                   "Set fsync = on, or a crash of the server can destroy the mirror.");
+  if (mirror.is_whole && server.lacks_synchronous_standby)
+    return as_hint(finding("mirror", false, where + "; but no standby is synchronous",
+                           "Set synchronous_standby_names, or a failover together with a lost disk loses commits."));
+  return as_hint(finding("mirror", mirror.is_whole, where,
                          "Until that has ended, the node cannot be recovered. If it lasts, see the node's log."));
 }
 

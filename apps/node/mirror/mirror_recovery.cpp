@@ -9,6 +9,8 @@
 #include "hanse/node/mirror/mirror_tables.hpp"
 #include "hanse/text/text_file.hpp"
 
+#include <format>
+
 namespace hanse::app {
 namespace {
 
@@ -96,12 +98,17 @@ expected<recovered_node> recover_from_mirror(const node_config& config, const ke
   const auto data = config.data_path();
   HANSE_CHECK(make_private_directory(data));
   mirror_tables mirror{config.mirror, key};
-  HANSE_CHECK(mirror.settle());
+  HANSE_TRY(const auto silent, mirror.settle());
   HANSE_TRY(const auto seen, mirror.look());
   if (!seen || !seen->is_whole)
     return error{errc::not_found, std::string{"the mirror is "} +
                                       (seen ? "not whole: it was being filled, or was given up" : "empty") +
                                       ". Check the setting \"mirror\", or restore a backup"};
+  if (seen->has_restarted && !silent.empty())
+    return error{errc::in_doubt,
+                 std::format("{0} has restarted since its last commit, {1}, and {2} does not answer, so {2} may have "
+                             "replaced it. Start {2}. If it has no later commits, remove it from the setting \"mirror\"",
+                             seen->server.name, seen->server.last_commit, silent.front())};
   HANSE_TRY(auto outdated, outdated_database(data, seen->head));
   HANSE_TRY(const auto is_taken, mirror.take_over(seen->head));
   HANSE_TRY(const auto fenced, mirror.look()); // the old machine may have committed until just now
@@ -109,7 +116,7 @@ expected<recovered_node> recover_from_mirror(const node_config& config, const ke
     return error{errc::already_exists,
                  "another machine is recovering this node, or its mirror has just changed; try again"};
 
-  recovered_node result;
+  recovered_node result{.source = fenced->server};
   const auto hidden = data / ".recovering";
   std::error_code ignored;
   fs::remove_all(hidden, ignored);

@@ -3,16 +3,18 @@
 
 #include "hanse/actors/store/record_store.hpp"
 #include "hanse/node/config/node_config.hpp"
+#include "hanse/node/mirror/mirror_status.hpp"
 
 namespace hanse::app {
 
 struct recovered_node {
   std::vector<digest> unreplicated_puts = {}; ///< their root blocks
   std::filesystem::path set_aside = {};       ///< where the outdated data is now, if there was any
+  mirror_server source = {};
 };
 
 /// Fences every other machine of this node, and rebuilds its data directory from the mirror. It can be repeated after
-/// an interruption. Errors: `bad_config`, `not_found` (the mirror is not whole), `already_exists` (the directory lacks
+/// an interruption. Errors: `bad_config`, `not_found` (the mirror is not whole), `in_doubt` (a silent server may have later commits), `already_exists` (the directory lacks
 /// nothing), and those of mirror_tables and database::open.
 expected<recovered_node> recover_from_mirror(const node_config& config, const key_pair& key);
 

@@ -9,6 +9,13 @@
 
 namespace hanse::app {
 
+struct mirror_server {
+  std::string name = {};        ///< "HOST:PORT"
+  std::string last_commit = {}; ///< its number, and its time if that is known
+  bool has_fsync = true;
+  bool lacks_synchronous_standby = false; ///< although the setting lists several servers
+};
+
 class mirror_status {
 public:
   using clock = std::chrono::steady_clock;
@@ -36,6 +43,20 @@ public:
 
   void note_waiting(bool is_waiting) { waits_since_ = is_waiting ? clock::now() : clock::time_point::max(); }
 
+  void note_progress() {
+    if (waits_since_.load() != clock::time_point::max()) waits_since_ = clock::now();
+  }
+
+  mirror_server server() const {
+    const std::lock_guard guard{mutex_};
+    return server_;
+  }
+
+  void note_server(mirror_server server) {
+    const std::lock_guard guard{mutex_};
+    server_ = std::move(server);
+  }
+
 private:
   static constexpr std::chrono::seconds slow_commit{2}; ///< shorter: a busy server counts as away
 
@@ -43,6 +64,7 @@ private:
 
   mutable std::mutex mutex_;
   std::string failure_;
+  mirror_server server_;
   std::atomic<clock::time_point> waits_since_ = clock::time_point::max();
 };
 

@@ -17,7 +17,8 @@ constexpr const char* mirror_schema = R"(
 CREATE TABLE IF NOT EXISTS hanse_head(
   only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row), node text NOT NULL, format bigint NOT NULL,
   history bigint NOT NULL, epoch bigint NOT NULL, number bigint NOT NULL, tag bytea NOT NULL, since bigint NOT NULL,
-  snapshot bigint, snapshot_parts bigint, snapshot_bytes bigint, logged_bytes bigint NOT NULL DEFAULT 0);
+  snapshot bigint, snapshot_parts bigint, snapshot_bytes bigint, logged_bytes bigint NOT NULL DEFAULT 0,
+  committed timestamptz);
 CREATE TABLE IF NOT EXISTS hanse_commits(number bigint PRIMARY KEY, sealed bytea NOT NULL);
 CREATE TABLE IF NOT EXISTS hanse_snapshots(snapshot bigint, part bigint, sealed bytea NOT NULL, PRIMARY KEY (snapshot, part));
 ALTER TABLE hanse_commits ALTER sealed SET STORAGE EXTERNAL;
@@ -95,26 +96,64 @@ mirror_standing standing_of(const std::optional<mirror_head>& mirror, const std:
   return mirror->tag == local->tag ? equal : other_history;
 }
 
-mirror_tables::mirror_tables(std::string address, const key_pair& node, std::function<bool()> gives_up)
-    : server_(std::move(address), std::move(gives_up)), node_(to_string(node.identity())),
+mirror_tables::mirror_tables(std::string address, const key_pair& node, postgres::wait_hooks hooks)
+    : server_(std::move(address), std::move(hooks)), node_(to_string(node.identity())),
       key_(node.with_seed([](byte_view seed) { return mac_key::derive("hanse-mirror-v1", seed); })) {}
 
-expected<unit> mirror_tables::settle() {
+/// A standby has no rank. Each promotion begins a later timeline, which is the start of the names of the log's files.
+expected<std::optional<mirror_tables::server_rank>> mirror_tables::rank_of_server() {
+  HANSE_TRY(const auto primary,
+            server_.run("SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8), to_regclass('hanse_head') IS NOT NULL "
+                        "WHERE current_setting('transaction_read_only') = 'off'"));
+  if (primary.size() == 0) return std::optional<server_rank>{};
+  const std::string timeline{as_text(primary.bytes_at(0, 0))};
+  if (primary.number_at(0, 1) == 0) return std::optional{server_rank{0, 0, timeline}};
+  HANSE_TRY(const auto head, server_.run("SELECT max(epoch), max(number) FROM hanse_head WHERE only_row"));
+  return std::optional{server_rank{head.number_at(0, 0), head.number_at(0, 1), timeline}};
+}
+
+expected<std::vector<std::string>> mirror_tables::choose_server() {
+  std::vector<std::string> silent;
+  if (server_.server_count() < 2) return silent;
+  std::optional<server_rank> best;
+  std::size_t chosen = 0;
+  std::string failures;
+  for (std::size_t i = 0; i < server_.server_count(); ++i) {
+    server_.turn_to(i);
+    const auto rank = rank_of_server();
+    if (!rank) silent.push_back(server_.server_name());
+    if (rank && *rank > best) std::tie(best, chosen) = std::pair{*rank, i};
+    failures += "; " + (rank ? server_.server_name() + " is a standby" : rank.error().detail);
+  }
+  if (!best) return error{errc::io_error, "no server takes writes" + failures};
+  server_.turn_to(chosen);
+  return silent;
+}
+
+expected<std::vector<std::string>> mirror_tables::settle() {
+  HANSE_TRY(auto silent, choose_server());
   HANSE_TRY(const auto exist, server_.run("SELECT 1 WHERE to_regclass('hanse_head') IS NOT NULL "
                                           "AND to_regclass('hanse_commits') IS NOT NULL "
                                           "AND to_regclass('hanse_snapshots') IS NOT NULL"));
   // If a table was dropped, the head names rows that are lost. Without a head, the node fills the mirror again.
   if (exist.size() == 0)
     HANSE_CHECK(server_.run_script((std::string{mirror_schema} + "; DELETE FROM hanse_head").c_str()));
+  // The tables of 0.10 lack this column. ALTER would wait for every reader, even with IF NOT EXISTS.
+  HANSE_TRY(const auto column, server_.run("SELECT 1 FROM pg_attribute "
+                                           "WHERE attrelid = to_regclass('hanse_head') AND attname = 'committed'"));
+  if (column.size() == 0) HANSE_CHECK(server_.run_script("ALTER TABLE hanse_head ADD committed timestamptz"));
   // After a broken connection, a commit can be visible that no standby has yet. A later commit waits for it, too.
-  HANSE_CHECK(server_.run("UPDATE hanse_head SET number = number"));
-  return ok();
+  HANSE_CHECK(server_.run("UPDATE hanse_head SET number = number WHERE only_row"));
+  return silent;
 }
 
 expected<std::optional<mirror_tables::state>> mirror_tables::look() {
   HANSE_TRY(const auto found,
             server_.run("SELECT node, format, history, epoch, number, tag, snapshot, snapshot_parts, logged_bytes, "
-                        "logged_bytes > greatest(snapshot_bytes, $1) FROM hanse_head",
+                        "logged_bytes > greatest(snapshot_bytes, $1), "
+                        "concat(number, ' at ' || date_trunc('second', committed)), "
+                        "(committed > pg_postmaster_start_time()) IS NOT TRUE, current_setting('fsync') = 'on', "
+                        "current_setting('synchronous_standby_names') = '' FROM hanse_head WHERE only_row",
                         {logged_bytes_min}));
   if (found.size() == 0) return std::optional<state>{};
   const auto number = [&found](int column) { return found.number_at(0, column); };
@@ -126,7 +165,17 @@ expected<std::optional<mirror_tables::state>> mirror_tables::look() {
   if (number(1) > database::version)
     return error{errc::bad_version, "a newer version of Hanse has written the mirror; run that version"};
   const mirror_head head{number(2), number(3), number(4), to_bytes(found.bytes_at(0, 5))};
-  return std::optional{state{head, number(6) != 0, number(6) == 0 || number(9) != 0, number(6), number(7), number(8)}};
+  return std::optional{state{.head = head,
+                             .is_whole = number(6) != 0,
+                             .wants_snapshot = number(6) == 0 || number(9) != 0,
+                             .snapshot = number(6),
+                             .snapshot_parts = number(7),
+                             .logged_bytes = number(8),
+                             .server = {.name = server_.server_name(),
+                                        .last_commit = std::string{as_text(found.bytes_at(0, 10))},
+                                        .has_fsync = number(12) != 0,
+                                        .lacks_synchronous_standby = number(13) != 0 && server_.server_count() > 1},
+                             .has_restarted = number(11) != 0}};
 }
 
 mirror_tables::commit mirror_tables::seal(const mirror_head& before, const std::vector<record>& records) {
@@ -153,16 +202,17 @@ expected<bool> mirror_tables::changes_head(const char* sql, std::initializer_lis
 
 expected<bool> mirror_tables::append(const mirror_head& before, const commit& next) {
   return changes_head("WITH head AS (UPDATE hanse_head SET number = number + 1, tag = $3, format = $5, "
-                      "logged_bytes = logged_bytes + octet_length($4) WHERE epoch = $1 AND tag = $2 RETURNING number) "
+                      "logged_bytes = logged_bytes + octet_length($4), committed = now() "
+                      "WHERE only_row AND epoch = $1 AND tag = $2 RETURNING number) "
                       "INSERT INTO hanse_commits SELECT number, $4 FROM head RETURNING 1",
                       {before.epoch, before.tag, next.head.tag, next.sealed, std::uint64_t{database::version}});
 }
 
 expected<bool> mirror_tables::begin_again(const std::optional<mirror_head>& seen, const mirror_head& head) {
   return changes_head(
-      "WITH head AS (INSERT INTO hanse_head(node, format, history, epoch, number, tag, since) "
-      "VALUES (encode($1, 'escape'), $2, $3, $4, $5, $6, $5) ON CONFLICT (only_row) DO UPDATE "
-      "SET format = $2, epoch = $4, number = $5, tag = $6, since = $5, snapshot = NULL "
+      "WITH head AS (INSERT INTO hanse_head(node, format, history, epoch, number, tag, since, committed) "
+      "VALUES (encode($1, 'escape'), $2, $3, $4, $5, $6, $5, now()) ON CONFLICT (only_row) DO UPDATE "
+      "SET format = $2, epoch = $4, number = $5, tag = $6, since = $5, snapshot = NULL, committed = now() "
       "WHERE hanse_head.epoch = $7 AND hanse_head.tag = $8 RETURNING 1), "
       "erased AS (DELETE FROM hanse_commits WHERE number > $5 AND EXISTS (SELECT FROM head)) SELECT 1 FROM head",
       {as_byte_view(node_), std::uint64_t{database::version}, head.history, head.epoch, head.number, head.tag,
@@ -170,7 +220,7 @@ expected<bool> mirror_tables::begin_again(const std::optional<mirror_head>& seen
 }
 
 expected<bool> mirror_tables::take_over(const mirror_head& seen) {
-  return changes_head("UPDATE hanse_head SET epoch = epoch + 1 WHERE epoch = $1 AND snapshot IS NOT NULL RETURNING 1",
+  return changes_head("UPDATE hanse_head SET epoch = epoch + 1 WHERE only_row AND epoch = $1 AND snapshot IS NOT NULL RETURNING 1",
                       {seen.epoch});
 }
 
@@ -189,7 +239,7 @@ expected<unit> mirror_tables::write_snapshot(const state& since, record_store& d
                                              const std::function<bool()>& gives_up) {
   const auto erase_other_snapshots = [&] {
     return server_.run("DELETE FROM hanse_snapshots USING hanse_head AS head "
-                       "WHERE head.epoch = $1 AND hanse_snapshots.snapshot IS DISTINCT FROM head.snapshot",
+                       "WHERE only_row AND head.epoch = $1 AND hanse_snapshots.snapshot IS DISTINCT FROM head.snapshot",
                        {since.head.epoch});
   };
   HANSE_CHECK(erase_other_snapshots()); // what an interrupted one has left
@@ -203,7 +253,7 @@ expected<unit> mirror_tables::write_snapshot(const state& since, record_store& d
     return ok();
   }));
   HANSE_CHECK(server_.run("UPDATE hanse_head SET snapshot = $1, snapshot_parts = $2, snapshot_bytes = $3, since = $4, "
-                          "logged_bytes = logged_bytes - $5 WHERE epoch = $6 AND since <= $4 AND number >= $4 "
+                          "logged_bytes = logged_bytes - $5 WHERE only_row AND epoch = $6 AND since <= $4 AND number >= $4 "
                           "AND $2 = (SELECT count(*) FROM hanse_snapshots WHERE snapshot = $1)",
                           {snapshot, parts, size, since.head.number, since.logged_bytes, since.head.epoch}));
   HANSE_CHECK(erase_other_snapshots());
@@ -211,7 +261,7 @@ expected<unit> mirror_tables::write_snapshot(const state& since, record_store& d
   for (bool has_more = true; has_more && !gives_up();) {
     HANSE_TRY(const auto erased,
               server_.run("DELETE FROM hanse_commits WHERE number IN (SELECT number FROM hanse_commits "
-                          "WHERE number <= (SELECT since FROM hanse_head) LIMIT 10000) RETURNING 1"));
+                          "WHERE number <= (SELECT since FROM hanse_head WHERE only_row) LIMIT 10000) RETURNING 1"));
     has_more = erased.size() != 0;
   }
   return ok();

@@ -8,6 +8,7 @@
 
 #include "hanse/actors/store/record_store.hpp"
 #include "hanse/crypto/encryption/aead.hpp"
+#include "hanse/node/mirror/mirror_status.hpp"
 #include "hanse/node/mirror/postgres.hpp"
 
 namespace hanse::app {
@@ -50,6 +51,8 @@ public:
     bool is_whole = false;       ///< it has a snapshot
     bool wants_snapshot = false; ///< it has none, or its commits have outgrown it
     std::uint64_t snapshot = 0, snapshot_parts = 0, logged_bytes = 0;
+    mirror_server server = {};
+    bool has_restarted = false; ///< the server, since its last commit; another may have replaced it meanwhile
   };
 
   struct commit {
@@ -57,10 +60,15 @@ public:
     bytes sealed;
   };
 
-  mirror_tables(std::string address, const key_pair& node, std::function<bool()> gives_up = [] { return false; });
+  mirror_tables(std::string address, const key_pair& node, postgres::wait_hooks hooks = {});
 
-  /// Creates the tables if there are none. It waits for a commit under way, and until the standbys have all commits.
-  expected<unit> settle();
+  /// Turns to the listed server that takes writes and has the latest commit. After a failover, there may be several
+  /// that take writes. Returns the names of the servers that do not answer.
+  expected<std::vector<std::string>> choose_server();
+
+  /// Chooses the server, and creates the tables if there are none. It waits for a commit under way, and until the
+  /// standbys have all commits. Returns what `choose_server` does.
+  expected<std::vector<std::string>> settle();
 
   /// Returns nothing for an empty mirror. Errors: also `wrong_recipient` (another node's), `bad_version`.
   expected<std::optional<state>> look();
@@ -85,6 +93,9 @@ public:
   expected<unit> read_commits(mirror_head after, const mirror_head& last, const record_store::batch_taker& take);
 
 private:
+  using server_rank = std::tuple<std::uint64_t, std::uint64_t, std::string>; ///< epoch, number and timeline
+
+  expected<std::optional<server_rank>> rank_of_server();
   expected<bool> changes_head(const char* sql, std::initializer_list<postgres::parameter> parameters);
   expected<std::vector<record>> open(byte_view sealed, byte_view context) const;
 

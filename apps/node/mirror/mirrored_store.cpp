@@ -29,7 +29,8 @@ class mirrored_store final : public record_store {
 public:
   mirrored_store(std::shared_ptr<record_store> local, mirror_options options)
       : local_(std::move(local)), options_(std::move(options)), status_(*options_.status),
-        tables_(options_.address, options_.key, [this] { return status_.ends_waiting(); }) {}
+        tables_(options_.address, options_.key,
+                {[this] { return status_.ends_waiting(); }, [this] { status_.note_progress(); }}) {}
 
   expected<unit> open() {
     HANSE_TRY(auto head, local_head_of(*local_));
@@ -126,6 +127,7 @@ private:
     HANSE_CHECK(tables_.settle());
     HANSE_TRY(const auto seen, tables_.look());
     status_.is_whole = seen && seen->is_whole;
+    if (seen) status_.note_server(seen->server);
     return seen.transform([](const mirror_tables::state& s) { return s.head; });
   }
 
@@ -151,7 +153,7 @@ private:
   /// Checks the mirror also while the node is idle, and takes its snapshots on a connection of its own.
   void watch(const std::stop_token& stop) {
     const auto ends = [&] { return stop.stop_requested() || status_.is_stopping; };
-    mirror_tables own{options_.address, options_.key, [&stop] { return stop.stop_requested(); }};
+    mirror_tables own{options_.address, options_.key, {[&stop] { return stop.stop_requested(); }}};
     std::mutex unused;
     std::unique_lock lock{unused};
     std::condition_variable_any sleep;
@@ -164,7 +166,7 @@ private:
       }
       const auto seen = check();
       if (!seen && seen.code() != errc::io_error) return options_.on_fenced(seen.error());
-      if (!seen || !seen->wants_snapshot) continue;
+      if (!seen || !seen->wants_snapshot || !own.choose_server()) continue; // `check` reports a server that is away
       const auto taken = own.write_snapshot(*seen, *local_, [&] { return ends() || status_.is_given_up; });
       if (!taken && taken.code() != errc::cancelled)
         options_.log(log_level::warning, "mirror_snapshot_failed", {{"reason", to_string(taken.error())}});
@@ -192,6 +194,7 @@ private:
     note_answer(seen ? ok() : seen.error());
     if (!seen || !*seen || (*seen)->head != head_) return errc::io_error;
     status_.is_whole = (*seen)->is_whole;
+    status_.note_server((*seen)->server);
     return **seen;
   }
 

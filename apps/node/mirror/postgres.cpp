@@ -4,8 +4,12 @@
 #include <bit>
 #include <chrono>
 #include <dlfcn.h>
+#include <format>
 #include <libpq-fe.h>
+#include <linux/sockios.h>
 #include <poll.h>
+#include <ranges>
+#include <sys/ioctl.h>
 
 namespace hanse::app {
 namespace {
@@ -15,12 +19,13 @@ constexpr int postgres_poll_ms = 100;                    ///< longer: giving up 
 constexpr Oid bigint_oid = 20, bytea_oid = 17;
 
 /// A commit must wait for the disk and the synchronous standbys, and no time limit may cut that wait short. The limit
-/// on locks ends the sessions that we have left while they waited behind such a commit.
+/// on locks ends the sessions that we have left while they waited behind such a commit. A long transaction of somebody
+/// else leaves many dead versions of the head, and only a plain scan of an index learns to skip them. The planner's
+/// penalty for the other scans would switch its compiler on.
 constexpr const char* session_settings =
-    "SELECT set_config('synchronous_commit', 'on', false) "
-    "WHERE current_setting('synchronous_commit') IN ('off', 'local', 'remote_write');"
-    "SET statement_timeout = 0; SET lock_timeout = '5s'; SET client_min_messages = warning;"
-    "SET default_transaction_isolation = 'read committed'";
+    "SET synchronous_commit = on; SET statement_timeout = 0; SET lock_timeout = '5s';"
+    "SET client_min_messages = warning; SET default_transaction_isolation = 'read committed';"
+    "SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off";
 
 /// libpq brings Kerberos, LDAP and GnuTLS with it. If the program linked them, each of its commands would start later.
 struct libpq {
@@ -38,8 +43,10 @@ struct libpq {
   HANSE_LIBPQ(getlength);
   HANSE_LIBPQ(getResult);
   HANSE_LIBPQ(getvalue);
+  HANSE_LIBPQ(host);
   HANSE_LIBPQ(isBusy);
   HANSE_LIBPQ(ntuples);
+  HANSE_LIBPQ(port);
   HANSE_LIBPQ(resultErrorField);
   HANSE_LIBPQ(resultStatus);
   HANSE_LIBPQ(sendPrepare);
@@ -57,7 +64,39 @@ const libpq& pq() {
   return loaded;
 }
 
+int unacknowledged_bytes(int socket) {
+  int count = 0;
+  return ::ioctl(socket, SIOCOUTQ, &count) == 0 ? count : 0;
+}
+
 } // namespace
+
+postgres::postgres(std::string address, wait_hooks hooks) : address_(std::move(address)), hooks_(std::move(hooks)) {
+  auto* const parsed = pq().library ? pq().conninfoParse(address_.c_str(), nullptr) : nullptr;
+  if (!parsed) return; // `connect` says why
+  std::map<std::string, std::vector<std::string>> lists;
+  for (const auto* option = parsed; option->keyword; ++option)
+    if (option->val)
+      lists[option->keyword] = std::string_view{option->val} | std::views::split(',') |
+                               std::ranges::to<std::vector<std::string>>();
+  pq().conninfoFree(parsed);
+  const auto &hosts = lists["host"], &hostaddrs = lists["hostaddr"], &ports = lists["port"];
+  const auto at = [](const auto& list, std::size_t i) { return i < list.size() ? list[i] : std::string{}; };
+  for (std::size_t i = 0; i < std::max(hosts.size(), hostaddrs.size()); ++i) {
+    // An empty port would leave the whole list in force, and a single one is that of all servers.
+    const auto port = ports.size() > 1 && at(ports, i).empty() ? "5432" : at(ports, i);
+    servers_.push_back({at(hosts, i), at(hostaddrs, i), port});
+  }
+}
+
+void postgres::turn_to(std::size_t server) {
+  if (std::exchange(chosen_, server) != server) disconnect();
+}
+
+void postgres::disconnect() {
+  connection_.reset();
+  prepared_.clear();
+}
 
 int postgres::rows::size() const {
   return pq().ntuples(result_.get());
@@ -74,8 +113,7 @@ std::uint64_t postgres::rows::number_at(int row, int column) const {
 }
 
 error postgres::fail(std::string why) {
-  connection_.reset();
-  prepared_.clear();
+  disconnect();
   std::erase(why, '\t');
   std::ranges::replace(why, '\n', ' ');
   why.erase(why.find_last_not_of(' ') + 1);
@@ -88,11 +126,14 @@ expected<unit> postgres::connect() {
   auto* const parsed = pq().conninfoParse(address_.c_str(), nullptr); // libpq's own message would quote the password
   if (!parsed) return error{errc::io_error, "its URL is malformed; in a password, write each special character as %XX"};
   pq().conninfoFree(parsed);
-  // What the address says overrides the values before it.
-  const std::array names{"connect_timeout", "target_session_attrs", "application_name", "dbname",
-                         static_cast<const char*>(nullptr)};
-  const std::array values{"3", "read-write", "hanse", address_.c_str()};
+  // What the address says overrides the values before it. Empty values after it override nothing.
+  const auto server = chosen_ ? servers_[*chosen_] : listed_server{};
+  const std::array<const char*, 9> names{"connect_timeout", "target_session_attrs", "application_name", "dbname",
+                                         "target_session_attrs", "host", "hostaddr", "port", nullptr};
+  const std::array values{"3", "read-write", "hanse", address_.c_str(), chosen_ ? "any" : "", server.host.c_str(),
+                          server.hostaddr.c_str(), server.port.c_str()};
   connection_.reset(pq().connectdbParams(names.data(), values.data(), 1), pq().finish);
+  if (connection_) server_name_ = std::format("{}:{}", pq().host(connection_.get()), pq().port(connection_.get()));
   if (pq().status(connection_.get()) != CONNECTION_OK) return fail(pq().errorMessage(connection_.get()));
   const auto note = [](void* warning, const char* text) { *static_cast<std::string*>(warning) = text; };
   pq().setNoticeProcessor(connection_.get(), note, &warning_);
@@ -122,10 +163,16 @@ expected<postgres::rows> postgres::await_result(int is_sent) {
       last.result_ = next;
     }
     pollfd socket{pq().socket(connection), static_cast<short>(POLLIN | (is_unsent != 0 ? POLLOUT : 0)), 0};
-    if (::poll(&socket, 1, postgres_poll_ms) > 0) {
+    // A slow line takes bytes long before the socket counts as writable.
+    const auto under_way = unacknowledged_bytes(socket.fd);
+    const bool has_moved = ::poll(&socket, 1, postgres_poll_ms) > 0 || unacknowledged_bytes(socket.fd) < under_way;
+    // Also without news from the socket, because libpq may have left the end of a TLS record in OpenSSL.
+    if (pq().consumeInput(connection) == 0) return fail(pq().errorMessage(connection));
+    if (has_moved) {
       heard_at = std::chrono::steady_clock::now();
-      if (pq().consumeInput(connection) == 0) return fail(pq().errorMessage(connection));
-    } else if (gives_up_() || std::chrono::steady_clock::now() > heard_at + postgres_silence_max) {
+      hooks_.on_progress();
+    } else if (pq().isBusy(connection) != 0 &&
+               (hooks_.gives_up() || std::chrono::steady_clock::now() > heard_at + postgres_silence_max)) {
       return fail("the server does not answer; it may wait for a synchronous standby");
     }
   }

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <variant>
 
 struct pg_conn;
@@ -29,12 +30,24 @@ public:
     std::shared_ptr<pg_result> result_;
   };
 
-  /// `address` is a URL or a connection string of libpq. A wait for an answer fails as soon as `gives_up` is true.
-  explicit postgres(
-      std::string address, std::function<bool()> gives_up = [] { return false; })
-      : address_(std::move(address)), gives_up_(std::move(gives_up)) {}
+  struct wait_hooks {
+    std::function<bool()> gives_up = [] { return false; }; ///< a wait for an answer fails as soon as it is true
+    std::function<void()> on_progress = [] {};             ///< bytes have moved
+  };
+
+  /// `address` is a URL or a connection string of libpq.
+  postgres(std::string address, wait_hooks hooks);
   postgres(const postgres&) = delete;
   postgres& operator=(const postgres&) = delete;
+
+  /// How many servers the address lists. It is 0 if libpq takes the server from elsewhere.
+  std::size_t server_count() const { return servers_.size(); }
+
+  /// From now on, connects only to this one of the listed servers, even if it is a standby.
+  void turn_to(std::size_t server);
+
+  /// Returns "HOST:PORT" of the server that was tried last.
+  const std::string& server_name() const { return server_name_; }
 
   /// Runs one statement as a transaction. `sql` is a literal, because its address names the prepared statement.
   expected<rows> run(const char* sql, std::initializer_list<parameter> parameters = {});
@@ -43,12 +56,20 @@ public:
   expected<unit> run_script(const char* sql);
 
 private:
+  struct listed_server {
+    std::string host, hostaddr, port;
+  };
+
   expected<unit> connect();
+  void disconnect();
   expected<rows> await_result(int is_sent);
   error fail(std::string why);
 
   const std::string address_;
-  const std::function<bool()> gives_up_;
+  const wait_hooks hooks_;
+  std::vector<listed_server> servers_;
+  std::optional<std::size_t> chosen_;
+  std::string server_name_;
   std::string warning_; ///< that the server has given for the present statement
   std::shared_ptr<pg_conn> connection_;
   std::map<const char*, std::string> prepared_;

@@ -393,6 +393,85 @@ class OneNode(MirrorTest):
         self.assertEqual(await self.a.node.remote(there.identity, "echo/1.0").echo("no replay"), "no replay")
 
 
+class ChangingServers(NodeTest):
+    """Each test has a server of its own."""
+
+    async def machine(self, mirror):
+        self.a = await Machine(self, "a", mirror).start()
+        await self.a.await_whole()
+        await self.a.bank.note("first")
+
+    async def test_an_old_primary_that_returns_never_wins(self):
+        old = self.enterContext(postgres.Server())
+        new = self.enterContext(postgres.Server(old))
+        await self.machine(old.url("postgres", new))
+        old.sql("ALTER SYSTEM RESET synchronous_standby_names")
+        old.crash()
+        new.sql("SELECT pg_promote()")
+        await self.a.bank.note("after the failover")
+        old.start()
+        await self.a.kill()
+        await self.a.start()
+        await self.a.bank.note("after a restart")
+        self.assertIn(f"on 127.0.0.1:{new.port}", await self.a.await_finding("no standby is synchronous"))
+        await self.a.lose_disk()
+        new.crash()
+        self.assertIn(f"127.0.0.1:{new.port} may have replaced it", await self.a.shell("node", "recover", self.a.folder, fails=True))
+        new.start()
+        self.assertRegex(await self.a.recover(), rf"127.0.0.1:{new.port}, up to commit \d+ at 20")
+        self.assertEqual(await self.a.bank.books(), {"first": 1, "after the failover": 1, "after a restart": 1})
+
+    async def test_commits_stay_synchronous_after_a_reload(self):
+        server = self.enterContext(postgres.Server(wal_writer_delay="10s"))
+        await self.machine(server.url())
+        server.sql("ALTER SYSTEM SET synchronous_commit = off", "SELECT pg_reload_conf()")
+        for _ in range(20):
+            await self.a.bank.note("later")
+        server.crash()
+        await self.a.lose_disk()
+        server.start()
+        await self.a.recover()
+        self.assertEqual(await self.a.bank.books(), {"first": 1, "later": 20})
+
+    async def test_the_doctor_names_a_server_without_fsync(self):
+        await self.machine(self.enterContext(postgres.Server(fsync="off")).url())
+        self.assertIn("without fsync", await self.a.shell("node", "doctor", "--strict", fails=True))
+
+    async def test_no_commit_scans_the_dead_versions_of_the_head(self):
+        server = self.enterContext(postgres.Server())
+        await self.machine(server.url())
+        for _ in range(20):
+            await self.a.bank.note("later")
+        await self.a.kill()  # its sessions report their counts when they end
+        counts = "FROM pg_stat_user_tables WHERE relname = 'hanse_head'"
+        await wait_for(lambda: int(server.sql(f"SELECT idx_scan {counts}")) >= 20)
+        self.assertLess(int(server.sql(f"SELECT seq_scan {counts}")), 5)
+
+    async def test_the_tables_of_the_last_release_get_the_time_of_their_last_commit(self):
+        server = self.enterContext(postgres.Server())
+        await self.machine(server.url())
+        await self.a.lose_disk()
+        server.sql("ALTER TABLE hanse_head DROP committed")
+        await self.a.recover()
+        await self.a.bank.note("later")
+        await self.a.await_finding(" at 20")
+        self.assertEqual(await self.a.bank.books(), {"first": 1, "later": 1})
+
+    @unittest.skipUnless(shutil.which("pgbouncer"), "PgBouncer is not installed")
+    async def test_a_role_with_its_own_schema_works_through_pgbouncer(self):
+        server, port = self.enterContext(postgres.Server()), postgres.free_port()
+        server.sql("CREATE ROLE shop LOGIN", "CREATE SCHEMA AUTHORIZATION shop")
+        (server.folder / "pool.ini").write_text(
+            f"[databases]\npostgres = host=127.0.0.1 port={server.port} user=shop\n"
+            f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nauth_type = any\nunix_socket_dir =\n")
+        pool = self.enterContext(subprocess.Popen(["pgbouncer", "-q", "pool.ini"], cwd=server.folder, user=postgres.USER))
+        self.addCleanup(pool.kill)
+        url = f"postgresql://shop@127.0.0.1:{port}/postgres"
+        await wait_for(lambda: server.run("pg_isready", "-d", url, check=False).returncode == 0)
+        await self.machine(url)
+        self.assertEqual(server.sql("SELECT count(*) FROM shop.hanse_head"), "1")
+
+
 class Payments(MirrorTest):
     async def test_no_payment_is_lost_or_doubled_through_lost_disks_and_a_failover(self):
         print("seed", SEED, file=sys.stderr)
