@@ -15,6 +15,7 @@
 //  HANSE_CHECK(carols_lab.get_file(capability, folder / "copy.txt"));
 #pragma once
 
+#include "hanse/actors/committee.hpp"
 #include "hanse/actors/domain_handle.hpp"
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/engine/outcomes.hpp"

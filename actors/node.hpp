@@ -59,6 +59,11 @@ template <class Result>
 struct answer_to;
 class signer_group;
 
+// These are defined in actors/committee.hpp.
+class basic_committee;
+template <class Interface>
+class committee;
+
 /// Registers the type ids of CAF's core module and of Hanse. Call it once, before the first actor_system. Programs
 /// register their own blocks of type ids themselves.
 void init_global_meta_objects();
@@ -100,6 +105,7 @@ struct engine_options {
   bool may_lose_data = false;
   std::string parent_name = {};                                 ///< engine_context::spawn_engine sets it
   std::shared_ptr<const internal::peer_list> shared_peers = {}; ///< the simulator sets it in place of `peers`
+  engine_interface interface = {};                              ///< spawn_engine sets it
 };
 
 /// The answer of one member of a group. It has no signature to show to others; `certify` returns one.
@@ -153,6 +159,9 @@ struct remote_options {
   /// For requests to a group or a domain that are safe to repeat: if a member is late or lost, the next one gets the
   /// request, too. Such a request cannot be `reliable`.
   bool hedged = false;
+  /// A durable engine never waits or fails because of these one-way messages. It drops the oldest ones for a receiver
+  /// that is too far behind. committee::broadcast sets this.
+  bool broadcasts = false;
   friend bool operator==(const remote_options&, const remote_options&) = default;
 };
 
@@ -229,9 +238,14 @@ expected<hosted<Interface>> as_typed(const std::shared_ptr<node_core>& core,
 /// wait meanwhile, so that none passes before the engine's rules are known.
 [[nodiscard]] std::shared_ptr<void> begin_hosting(caf::actor_system& system);
 
+/// Takes the lists of HANSE_FOR_SIBLINGS and HANSE_FOR_MEMBERS.
+void add_stated_rules(engine_options& options, std::string_view for_siblings, std::string_view for_members);
+
 /// Adds what `State` says about itself to the options of its engine.
-template <class State>
-void complete_options([[maybe_unused]] engine_options& options) {
+template <class Interface, class State>
+void complete_options(engine_options& options) {
+  options.interface = interface_of<Interface>();
+  add_stated_rules(options, handlers_for_siblings<State>(), handlers_for_members<State>());
   if constexpr (requires { State::refuses_late_requests; })
     options.refuses_late_requests |= State::refuses_late_requests;
 }
@@ -427,9 +441,41 @@ public:
     return remote<Interface>(engine, options);
   }
 
-  /// Sends a one-way message from the actor `self` to each of `peers`.
+  /// Returns a handle to the other engine of this node's stack or configuration that has all methods of `Interface`. It
+  /// need not have started yet. Throws std::invalid_argument if there is none, or more than one.
+  template <class Interface>
+  handle_t<Interface> sibling(const remote_options& options = {}) const {
+    const auto found = find_siblings(interface_of<Interface>(), options, true);
+    return remote<Interface>(found.front().first, found.front().second);
+  }
+
+  /// The same for any number of such engines.
+  template <class Interface>
+  std::vector<handle_t<Interface>> siblings(const remote_options& options = {}) const {
+    std::vector<handle_t<Interface>> all;
+    for (const auto& [engine, own] : find_siblings(interface_of<Interface>(), options, false))
+      all.push_back(remote<Interface>(engine, own));
+    return all;
+  }
+
+  /// Returns this engine and its `peers` as a committee in which less than a third may be faulty. If this engine lacks
+  /// the interface, it returns the committee of the sibling that has it, and throws like `sibling`.
+  /// The next three need <hanse/actors/committee.hpp>.
+  template <class Interface>
+  hanse::committee<Interface> committee(const remote_options& options = {}) const;
+
+  /// Returns the committee of any group, such as one with weights, or that of a new epoch.
+  template <class Interface>
+  hanse::committee<Interface> committee(const signer_group& group, const remote_options& options = {}) const;
+
+  /// Opens the handlers in HANSE_FOR_MEMBERS to these members, in place of the earlier ones. A durable engine calls it
+  /// again at each start.
+  void admit(const basic_committee& next) const;
+
+  /// Broadcasts a one-way message from the actor `self` to each of `peers`; see committee::broadcast.
   template <class Interface, class Self, class... Ts>
-  void send_to_peers(Self* self, const remote_options& options, const Ts&... message) const {
+  void send_to_peers(Self* self, remote_options options, const Ts&... message) const {
+    options.broadcasts = true;
     for (const auto& [name, peer] : peers()) compat::send(self, remote<Interface>(peer, options), message...);
   }
 
@@ -471,16 +517,16 @@ public:
   }
 
 private:
+  friend class basic_committee;
   friend class durable_context;
   friend class internal::task_set;
   struct profile;
 
   internal::task_set& tasks() const;
   std::string name_in_log() const;
-  template <class Result>
-  pending<certificate<answer_to<Result>>> certify_message(caf::local_actor* self, const signer_group& group,
-                                                          const engine_interface& interface,
-                                                          caf::message content) const;
+  std::vector<std::pair<identity, remote_options>> find_siblings(const engine_interface& interface,
+                                                                 const remote_options& options, bool needs_one) const;
+  signer_group find_committee(const engine_interface& interface, remote_options& options) const;
   caf::strong_actor_ptr handle_to(const engine_interface& interface, const identity& destination,
                                   const remote_options& options) const;
   expected<key_pair> key() const;
@@ -634,7 +680,7 @@ public:
   }
 
   /// Asks each member of a group, and waits until enough of them have signed the same answer to this question. Needs
-  /// <hanse/actors/signed.hpp>. Errors: `threshold_not_met`, which says what the members did instead.
+  /// <hanse/actors/signed.hpp>. Errors: `threshold_not_met`, and `timed_out` after 30 s. Both say what the members did.
   template <class Result, class Interface, class... Ts>
   expected<certificate<answer_to<Result>>> certify(const signer_group& group, const Ts&... xs);
   template <auto Method, class... Ts>
@@ -736,7 +782,7 @@ caf::strong_actor_ptr spawn_state(const std::shared_ptr<node_core>& core, const 
 template <class Interface, class State, class... Args>
 expected<hosted<Interface>> internal::spawn_engine(const std::shared_ptr<node_core>& core, hosting how,
                                                    engine_options options, Args&&... args) {
-  complete_options<State>(options);
+  complete_options<Interface, State>(options);
   if constexpr (is_durable_v<Interface, State, Args&&...>) {
     return spawn_durable<Interface, State>(core, how, UINT32_MAX, std::move(options), std::forward<Args>(args)...);
   } else {
@@ -751,7 +797,7 @@ expected<hosted<Interface>> internal::spawn_engine(const std::shared_ptr<node_co
 template <class Interface, class State, class... Args>
 expected<hosted<Interface>> internal::supervise_engine(const std::shared_ptr<node_core>& core, std::uint32_t restarts,
                                                        engine_options options, const Args&... args) {
-  complete_options<State>(options);
+  complete_options<Interface, State>(options);
   if constexpr (is_durable_v<Interface, State, const Args&...>) {
     return spawn_durable<Interface, State>(core, hosting::waits, restarts, std::move(options), args...);
   } else {

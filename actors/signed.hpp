@@ -398,22 +398,24 @@ expected<T> engine_context::open(const sealed<T>& box, std::string_view context)
   return hanse::open(own, box, context);
 }
 
+namespace internal {
 template <class Result>
-pending<certificate<answer_to<Result>>>
-engine_context::certify_message(caf::local_actor* self, const signer_group& group, const engine_interface& interface,
-                                caf::message content) const {
+pending<certificate<answer_to<Result>>> certify_later(const std::shared_ptr<node_core>& core,
+                                                      const group_question& question, caf::local_actor* self) {
   using result = certificate<answer_to<Result>>;
   const auto later = std::make_shared<typename pending<result>::state>();
-  internal::certify_in(
-      core_, {self_, group, interface, std::move(content)}, caf::actor_cast<caf::strong_actor_ptr>(self),
-      [later](const expected<evidence>& proof) { return later->finish(proof ? result::from(*proof) : proof.error()); });
+  certify_in(*core, question, caf::actor_cast<caf::strong_actor_ptr>(self), [later](const expected<evidence>& proof) {
+    return later->finish(proof ? result::from(*proof) : proof.error());
+  });
   return pending<result>{later};
 }
+} // namespace internal
 
 template <class Result, class Interface, class... Ts>
 pending<certificate<answer_to<Result>>> engine_context::certify(caf::local_actor* self, const signer_group& group,
                                                                 const Ts&... xs) const {
-  return certify_message<Result>(self, group, interface_of<Interface>(), caf::make_message(xs...));
+  return internal::certify_later<Result>(core_, {self_, group, interface_of<Interface>(), caf::make_message(xs...)},
+                                         self);
 }
 
 template <auto Method, class... Ts>
@@ -421,9 +423,9 @@ template <auto Method, class... Ts>
 pending<certificate<answer_to<typename internal::method_at<Method>::result>>>
 engine_context::certify(const signer_group& group, Ts&&... xs) const {
   using method = internal::method_at<Method>;
-  return certify_message<typename method::result>(&internal::running_engine("certify"), group,
-                                                  interface_of<internal::owner_of<Method>>(),
-                                                  method::message(std::forward<Ts>(xs)...));
+  return internal::certify_later<typename method::result>(
+      core_, {self_, group, interface_of<internal::owner_of<Method>>(), method::message(std::forward<Ts>(xs)...)},
+      &internal::running_engine("certify"));
 }
 
 template <class Result, class Interface, class... Ts>

@@ -160,6 +160,8 @@ class class_state {
 
 public:
   static constexpr bool refuses_late_requests = requires { requires Class::refuses_late_requests; };
+  static constexpr auto hanse_for_siblings = handlers_for_siblings<Class>();
+  static constexpr auto hanse_for_members = handlers_for_members<Class>();
   static std::span<const handler_types> handlers() { return facts::handlers(); }
 
   template <class... Args>

@@ -311,6 +311,18 @@ inline constexpr bool are_event_methods = false;
 template <class Class, auto... Methods>
 inline constexpr bool are_event_methods<Class, pointer_list<Methods...>> = (is_event_method<Class, Methods> && ...);
 
+/// These return the lists of HANSE_FOR_SIBLINGS and HANSE_FOR_MEMBERS.
+template <class Class>
+constexpr std::string_view handlers_for_siblings() {
+  if constexpr (requires { Class::hanse_for_siblings; }) return Class::hanse_for_siblings;
+  return {};
+}
+template <class Class>
+constexpr std::string_view handlers_for_members() {
+  if constexpr (requires { Class::hanse_for_members; }) return Class::hanse_for_members;
+  return {};
+}
+
 template <class Interface>
 struct actor_of : std::type_identity<Interface> {};
 template <class_interface Interface>
@@ -390,6 +402,12 @@ template <internal::class_interface Interface>
 
 /// Lists those of a class's methods that take the events of topics. No other engine can call them.
 #define HANSE_EVENTS(...) HANSE_NAMED_(hanse_events, __VA_ARGS__)
+
+/// Lists the methods that only the engine's own node and its other engines may call.
+#define HANSE_FOR_SIBLINGS(...) static constexpr std::string_view hanse_for_siblings = #__VA_ARGS__;
+
+/// Lists the methods that only these and the engine's committee may call; see engine_context::admit.
+#define HANSE_FOR_MEMBERS(...) static constexpr std::string_view hanse_for_members = #__VA_ARGS__;
 
 #ifdef HANSE_REFLECTION
 #include "hanse/actors/classes/reflection.hpp"

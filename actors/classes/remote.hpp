@@ -10,6 +10,8 @@
 namespace hanse {
 
 struct node_core;
+template <class Interface>
+class committee;
 
 namespace internal {
 [[noreturn]] void throw_failed_call(const error& why);
@@ -215,6 +217,7 @@ public:
 private:
   template <class Other>
   friend class remote;
+  friend class committee<Interface>;
 
   explicit remote(std::shared_ptr<internal::handle_target> target)
       : internal::methods_of<Interface>::stubs(internal::stubs_for<typename internal::methods_of<Interface>::stubs>(

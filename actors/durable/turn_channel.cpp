@@ -17,7 +17,8 @@ void add_to_commit(durable_engine& turn, remote_actor& to, outgoing message) {
   const auto& how = to.plan_for(message, *arguments, std::move(scope.passed), call_form::with_result);
   auto p = to.make_post(message, how, *arguments);
   remote_actor::recycle(std::move(*arguments));
-  to.await_answer(p, std::move(message), how, nullptr); // cannot fail, because the outbox limits reliable calls
+  // This cannot fail, because the outbox limits reliable calls. The outbox itself reports the broadcasts that it drops.
+  if (!p.is_broadcast) to.await_answer(p, std::move(message), how, nullptr);
   note_sending(p.message);
   turn.machine()->send(std::move(p));
 }

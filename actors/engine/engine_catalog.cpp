@@ -3,14 +3,24 @@
 
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/node.hpp"
 
 #include <cassert>
+#include <ranges>
 
 namespace hanse::internal {
 
-void engine_catalog::reserve_name(const std::string& name, const identity& engine) {
+void engine_catalog::declare(const std::string& name, const identity& engine, const engine_interface& interface,
+                             const std::map<std::string, identity>& peers,
+                             std::shared_ptr<const peer_list> shared_peers) {
+  if (!shared_peers && !peers.empty()) shared_peers = std::make_shared<peer_list>(peers);
   const mutex_lock guard{mutex_};
-  reserved_.insert_or_assign(name, engine);
+  reserved_[name] = {name, engine, std::string{interface.protocol}, interface.handlers, std::move(shared_peers)};
+}
+
+std::vector<declared_engine> engine_catalog::declared() const {
+  const mutex_lock guard{mutex_};
+  return {std::from_range, reserved_ | std::views::values};
 }
 
 void engine_catalog::add_name(const node_core& core, const std::string& name, const identity& engine) {
@@ -24,7 +34,7 @@ void engine_catalog::add_name(const node_core& core, const std::string& name, co
 
 expected<identity> engine_catalog::find(const node_core& core, const std::string& name) const {
   const mutex_lock guard{mutex_};
-  if (const auto reserved = reserved_.find(name); reserved != reserved_.end()) return reserved->second;
+  if (const auto reserved = reserved_.find(name); reserved != reserved_.end()) return reserved->second.id;
   identity found;
   for (const auto& [engine, its_name] : hosted_)
     if (its_name == name && core.local(engine) && std::exchange(found, engine))

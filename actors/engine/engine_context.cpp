@@ -6,6 +6,7 @@
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
+#include "hanse/actors/engine/internal/engine_profile.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
@@ -75,20 +76,12 @@ static std::shared_ptr<const internal::peer_list> list_of_peers(const std::map<s
   return list;
 }
 
-struct engine_context::profile {
-  std::string name;
-  std::shared_ptr<const internal::peer_list> peers;
-  key_pair key;
-  access_rules rules;
-  std::vector<identity> serves;
-};
-
 engine_context::engine_context(std::shared_ptr<node_core> core, const engine_options& options)
     : engine_context(std::move(core), options.key->identity()) {
   auto rules = core_->catalog->complete_rules(self_, {options.callers, options.handler_callers});
   auto peers = options.shared_peers ? options.shared_peers : list_of_peers(options.peers);
   profile_ = std::make_shared<profile>(
-      profile{options.name, std::move(peers), *options.key, std::move(rules), options.serves});
+      profile{options.name, std::move(peers), *options.key, std::move(rules), options.serves, options.interface});
 }
 
 /// A crash right after a commit would lose an unreliable message, although the turn's writes have taken effect.

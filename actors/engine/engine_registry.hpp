@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/actors/node.hpp"
+#include "hanse/actors/stack.hpp"
 
 namespace hanse {
 
@@ -64,11 +65,19 @@ public:
   expected<identity> spawn(node& n, const std::string& type, engine_options options,
                            const std::string& parameters = "{}") const;
 
+  /// Spawns the engines of a stack. The peers of each are the engines of its name in `members`, which include those of
+  /// this node. `key_of` returns the key for a name. Errors: `bad_config`, and the same.
+  expected<unit> spawn(node& n, const stack& engines, const stack_members& members,
+                       const std::function<key_pair(const std::string&)>& key_of) const;
+
   /// The registered types, ascending.
   std::vector<std::string> types() const;
 
   /// The interface of each type that was added with one.
   const std::map<std::string, engine_interface>& interfaces() const noexcept { return interfaces_; }
+  engine_interface interface_of_type(const std::string& type) const {
+    return interfaces_.contains(type) ? interfaces_.at(type) : engine_interface{};
+  }
 
 private:
   template <class Interface, class State, class Parameters>

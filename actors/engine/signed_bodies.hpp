@@ -4,6 +4,7 @@
 
 #include "hanse/actors/engine/interface.hpp"
 #include "hanse/protocols/signed/sealed_record.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
 #include "hanse/protocols/wire/sign_request.hpp"
 
 namespace hanse {
@@ -85,20 +86,32 @@ struct group_question {
   signer_group group;
   engine_interface interface;
   caf::message content;
+  std::optional<protocol_id> protocol = {}; ///< none: that of the interface
+  caf::timespan timeout = std::chrono::milliseconds{ttl_default_ms};
 };
 
 /// Encodes a message as the members get it.
 expected<bytes> question_of(const caf::message& content, std::span<const handler_types> handlers);
 
-/// Returns the body of the answer to such a request. Errors: those of evidence::sign.
-expected<bytes> sign_answer(const key_pair& key, const protocol_id& protocol, byte_view question, byte_view results);
+/// Returns the body of the answer to `request`, which asks for the signature of an answer to `question`.
+/// Errors: those of evidence::sign.
+expected<bytes> sign_answer(const key_pair& key, const envelope& request, byte_view question, byte_view results);
 
-/// Asks the members, and waits for the certificate of their answer. Errors: `threshold_not_met`, `cancelled`.
+/// Verifies such a body. Errors: those of msgpack_reader and of evidence::verify.
+expected<evidence> read_signed_answer(const identity& member, const protocol_id& protocol, byte_view question,
+                                      byte_view body);
+
+/// Asks the members, and waits for the certificate of their answer. Errors: `threshold_not_met`, `timed_out`.
 expected<evidence> certify(const node_core& core, const group_question& question);
 
 /// Does the same without waiting, and runs `then` in the actor `self`. The node logs an error that `then` returns.
-void certify_in(const std::shared_ptr<node_core>& core, group_question question, caf::strong_actor_ptr self,
+void certify_in(const node_core& core, const group_question& question, const caf::strong_actor_ptr& self,
                 std::function<expected<unit>(const expected<evidence>&)> then);
+
+/// Asks the members from the running engine. An answer counts if `take` succeeds. `end` gets the quorum's members.
+void ask_quorum(const node_core& core, const group_question& question, bool needs_equal,
+                std::function<expected<unit>(const identity& member, byte_view results)> take,
+                std::function<void(const expected<std::vector<identity>>&)> end);
 
 } // namespace internal
 

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/memory_bound.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/node/commands/command_waits.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
@@ -56,7 +57,7 @@ void runtime_backend::add_commands() {
   add(holder_commands(parts_));
   add(upkeep_commands(parts_, config_, life_, engines_, *mirror_));
   add(spread_commands(parts_));
-  add({serve<dial_engine_request>(dial_engine, parts_),
+  add({serve<dial_engine_request>(dial_engine, parts_), serve<declared_engines_request>(declared_engines, parts_),
        serve<host_engine_request>(&program_engines::host, program_engines_)});
   add({serve<findings_request>(&recent_findings::answer, findings_),
        serve<shutdown_request>(&runtime_backend::shut_down, *this),
@@ -67,6 +68,7 @@ void runtime_backend::add_commands() {
 expected<unit> runtime_backend::start_engines(node& n) {
   const auto host = engines_.lock();
   HANSE_CHECK(add_plugin_engines(host->types()));
+  for (const auto& p : config_.programs) n.core()->catalog->declare(p.name, p.id, {p.protocol, {}, {}}, p.peers);
   return app::start_engines(*host, n, config_.engines);
 }
 

@@ -4,11 +4,26 @@
 #include "hanse/crypto/identity.hpp"
 
 #include <algorithm>
+#include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
 
 namespace hanse {
+
+namespace internal {
+/// The members of an engine's committee, which the engine may replace while it runs. Thread-safe.
+class admitted_committee {
+public:
+  bool contains(const identity& engine) const;
+  void replace(std::vector<identity> members);
+
+private:
+  mutable std::mutex mutex_;
+  std::vector<identity> members_; ///< ascending
+};
+} // namespace internal
 
 /// The callers that are listed, and the members of a domain. The engine's own node may always call it.
 struct caller_set {
@@ -22,6 +37,7 @@ struct caller_set {
   bool has_added_peers = false;                      ///< the peers that the node's operator has added may call
   std::vector<identity> more_domains = {};           ///< each counts like `domain`
   bool is_default = false;                           ///< nobody has stated this rule, so events and grants go beyond it
+  std::shared_ptr<internal::admitted_committee> committee = {}; ///< its members may call; HANSE_FOR_MEMBERS sets it
 
   static caller_set anybody() { return {.is_anybody = true}; }
   static caller_set only(std::vector<identity> identities) { return {.identities = std::move(identities)}; }

@@ -38,6 +38,7 @@ std::string joined(const std::vector<std::string>& parts, std::string_view separ
 std::string entries_in_words(const caller_set& set, const engine_access::namer& name_of) {
   std::vector<std::string> parts;
   if (set.is_anybody) parts.emplace_back("anybody");
+  if (set.committee) parts.emplace_back("its committee");
   if (set.has_added_peers) parts.emplace_back("added peers");
   const auto levels = set.level_max < caller_set{}.level_max ? std::format(" up to level {}", set.level_max) : "";
   for (const auto& domain : set.domains()) {
@@ -50,6 +51,17 @@ std::string entries_in_words(const caller_set& set, const engine_access::namer& 
 }
 
 } // namespace
+
+bool internal::admitted_committee::contains(const identity& engine) const {
+  const std::lock_guard guard{mutex_};
+  return std::ranges::binary_search(members_, engine);
+}
+
+void internal::admitted_committee::replace(std::vector<identity> members) {
+  std::ranges::sort(members);
+  const std::lock_guard guard{mutex_};
+  members_ = std::move(members);
+}
 
 caller_set default_rule(const std::optional<caller_set>& chosen, const std::vector<identity>& serves) {
   auto rule = chosen.value_or(caller_set{.has_added_peers = serves.empty()});
@@ -93,7 +105,8 @@ engine_access::entry engine_access::entry_for(const caller_set& set, const ident
   };
   if (set.is_anybody) return entry::anybody;
   if (node == host_) return entry::own_node;
-  if ((is_listed(source) || is_listed(node)) && !has_ended(set, node)) return entry::listed;
+  const bool is_in_committee = set.committee && set.committee->contains(source);
+  if ((is_listed(source) || is_listed(node) || is_in_committee) && !has_ended(set, node)) return entry::listed;
   if (set.has_added_peers && node && peers_ && peers_->is_added(node)) return entry::added_peer;
   if (set.members && !std::ranges::contains(*set.members, node)) return entry::none;
   return has_member(set.domain) || std::ranges::any_of(set.more_domains, has_member) ? entry::member : entry::none;

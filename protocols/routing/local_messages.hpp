@@ -92,6 +92,7 @@ struct post {
   bool dials = true;      ///< false: dropped if there is no link
 
   bool hedged = false;           ///< an unreliable ask to a group or a domain that a second member may handle, too
+  bool is_broadcast = false;     ///< a reliable tell that an outbox may drop; see turn_outbox.hpp
   bool delays_stop = false;      ///< a clean stop waits for its outcome while it moves; see stop_timer.hpp
   bool ends_with_link = false;   ///< an unreliable ask that fails at once with the link on which it has left
   bool is_repeated = false;      ///< its sender tries again after a refusal, so it leaves the reserve to other messages

@@ -17,6 +17,13 @@ bytes bytes_to_sign(const identity& signer, const digest& hash) {
   return signed_part;
 }
 
+/// Both checks have a cache.
+expected<unit> check_signature(const member_signature& part, const digest& hash) {
+  HANSE_CHECK(check_public_key(part.signer.bytes()));
+  if (verify_raw(part.signer, bytes_to_sign(part.signer, hash), part.signature)) return ok();
+  return error{errc::bad_signature, to_short_string(part.signer) + " has not signed this"};
+}
+
 void write_statement(msgpack_writer& out, const statement& said) {
   out.text(said.type);
   out.text(said.context);
@@ -93,6 +100,14 @@ expected<evidence> evidence::sign(const key_pair& key, statement said) {
   return evidence{{std::move(said), hash, key.identity(), {own}, {}}};
 }
 
+expected<evidence> evidence::verify(statement said, const member_signature& signature) {
+  clear_signs_of_zeros(said.value);
+  HANSE_CHECK(check(said));
+  const auto hash = blake2b_256(encode(said));
+  HANSE_CHECK(check_signature(signature, hash));
+  return evidence{{std::move(said), hash, signature.signer, {signature}, {}}};
+}
+
 expected<evidence> evidence::combine(const signer_group& group, std::span<const evidence> parts) {
   std::map<identity, signature_bytes> of_members;
   for (const auto& part : parts) {
@@ -135,11 +150,7 @@ expected<evidence> evidence::decode(byte_view wire, std::optional<std::string_vi
   if (!read.group.is_reached_by(signers)) return error{errc::threshold_not_met, "too few members have signed"};
 
   read.hash = blake2b_256(encode(read.said));
-  for (const auto& [signer, signature] : read.signatures) { // last, because it costs most; both checks have a cache
-    HANSE_CHECK(check_public_key(signer.bytes()));
-    if (!verify_raw(signer, bytes_to_sign(signer, read.hash), signature))
-      return error{errc::bad_signature, to_short_string(signer) + " has not signed this"};
-  }
+  for (const auto& part : read.signatures) HANSE_CHECK(check_signature(part, read.hash)); // last, because it costs most
   read.wire = to_bytes(wire);
   return evidence{std::move(read)};
 }

@@ -37,6 +37,10 @@ public:
   /// Signs a statement, with each -0.0 replaced by 0.0, which is equal to it. Errors: those of `check`.
   static expected<evidence> sign(const key_pair& key, statement said);
 
+  /// Verifies an individual's signature of a statement that `sign` has taken. Errors: those of `check`, `weak_key`,
+  /// `bad_signature`.
+  static expected<evidence> verify(statement said, const member_signature& signature);
+
   /// Makes the certificate of `group` from its members' evidence for one statement. It leaves out other signers.
   /// Errors: `bad_value` (the statements differ), `threshold_not_met`.
   static expected<evidence> combine(const signer_group& group, std::span<const evidence> parts);
@@ -54,6 +58,8 @@ public:
 
   /// The individuals that have signed, ascending.
   std::vector<identity> signers() const;
+
+  const std::vector<member_signature>& signatures() const noexcept { return state_->signatures; } ///< of these
 
   /// Returns the evidence of each of them.
   std::vector<evidence> split() const;

@@ -5,6 +5,8 @@
 #include "hanse/protocols/routing/internal/value_write.hpp"
 #include "hanse/protocols/turn/internal/overflow_rows.hpp"
 
+#include <format>
+
 namespace hanse::internal {
 namespace {
 
@@ -59,6 +61,20 @@ std::string cause_key(std::uint64_t number) {
   return row_key(row_kind::cause, sortable(number));
 }
 
+/// A broadcast has this in the row of its cause.
+const bytes broadcast_mark{std::byte{1}};
+
+/// For each destination, with `unsent_overhead_bytes` for each broadcast.
+std::size_t broadcast_bytes_max(const capacity& limits) {
+  return limits.unsent_bytes.size() / 4;
+}
+
+/// Returns the last of the numbers that is below `number`, or 0.
+std::uint64_t last_before(const std::set<std::uint64_t>& numbers, std::uint64_t number) {
+  const auto next = numbers.lower_bound(number);
+  return next == numbers.begin() ? 0 : *std::prev(next);
+}
+
 answer dropped() {
   return failed(0, fault_of({errc::in_doubt, "an operator has dropped it, but it may have been handled"}));
 }
@@ -104,7 +120,8 @@ expected<unit> turn_outbox::load() {
       HANSE_TRY(p.message, read_unsent(std::move(value), rows_, limits_));
       const auto number = p.message.id;
       HANSE_TRY(const auto cause, rows_.get(cause_key(number)));
-      HANSE_TRY(const auto node, cause.empty() ? identity{} : identity::decode_unchecked(cause));
+      p.is_broadcast = cause == broadcast_mark;
+      HANSE_TRY(const auto node, cause.empty() || p.is_broadcast ? identity{} : identity::decode_unchecked(cause));
       insert(std::move(p), {.node = {node, limits_.unsent_bytes.is_established(node)}});
       auto& u = unsent_.at(number);
       u.may_be_handled = true;
@@ -225,7 +242,8 @@ void turn_outbox::insert(post&& message, const turn_cause& cause) {
       if (notice_in(e, call->header) == durable_call_notice::recall) u.part = {e.destination, call_id, role::recall};
       if (!call_id) u.part.reset();
     }
-  if (u.is_numbered) l.calls.insert(number);
+  if (u.is_numbered) (u.message.is_broadcast ? l.broadcasts : l.calls).insert(number);
+  if (u.message.is_broadcast) l.broadcast_bytes += unsent_overhead_bytes + e.body.size();
   if (u.is_for_sibling) {
     ++l.sibling_messages;
   } else if (u.is_numbered && cause.key) {
@@ -239,7 +257,7 @@ void turn_outbox::insert(post&& message, const turn_cause& cause) {
 /// Precondition: the message has all of its body.
 void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
   u.holder = holder_of(u.message.message.destination, u.is_numbered);
-  u.paid = find_quota(u.message, u.holder, u.is_numbered, cause, true);
+  u.paid = u.message.is_broadcast ? charge{} : find_quota(u.message, u.holder, u.is_numbered, cause, true);
   take(u.paid);
   auto& body = u.message.message.body;
   u.body_size = body.size();
@@ -289,6 +307,7 @@ void turn_outbox::erase(std::uint64_t number) {
   auto& l = queues_.at(to);
   l.sibling_messages -= gone.is_for_sibling ? 1 : 0;
   l.calls.erase(number);
+  if (l.broadcasts.erase(number) != 0) l.broadcast_bytes -= unsent_overhead_bytes + gone.body_size;
   if (--l.size != 0) return;
   if (l.retry_ms) retries_.erase({*l.retry_ms, to});
   queues_.erase(to);
@@ -307,6 +326,10 @@ std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us 
   rows_.next[row_key(row_kind::unsent, sortable(number))] = encode(head_of(e));
   for (auto& [key, value] : overflow_rows_of(e)) rows_.next[key] = std::move(value);
   insert(std::move(message), cause);
+  if (auto& u = unsent_.at(number); u.message.is_broadcast) {
+    rows_.next[cause_key(number)] = broadcast_mark;
+    u.has_cause_row = true;
+  }
   // After a restart, this row says which node to charge. A nearly empty outbox omits it, to save writes.
   const auto& places = limits_.unsent_messages;
   if (const auto& node = unsent_.at(number).paid.cause;
@@ -383,9 +406,9 @@ std::vector<lasting_cause> turn_outbox::calls_before(std::uint64_t number, const
                                                      std::size_t most) const {
   std::vector<lasting_cause> calls;
   for (auto l = queues_.begin(); l != queues_.end() && most-- > 0; ++l) {
-    const auto next = l->second.calls.lower_bound(number);
-    if (l->first == except || next == l->second.calls.begin()) continue;
-    const auto& e = unsent_.at(*std::prev(next)).message.message;
+    const auto last = last_before(l->second.calls, number);
+    if (l->first == except || last == 0) continue;
+    const auto& e = unsent_.at(last).message.message;
     if (!is_order(e)) calls.push_back({e.source, e.destination, e.id});
   }
   return calls;
@@ -510,8 +533,8 @@ void turn_outbox::transmit(std::uint64_t number, time_ms now, outbox_effects& ou
   // The next incarnation sends it. But a topic without a log would repeat an event, so a stop waits for its receipt.
   p.delays_stop = p.message.kind == message_kind::ask && p.message.protocol.name == actors_protocol().name;
   if (!u.is_numbered) return;
-  const auto self = l.calls.find(number);
-  p.message.body = with_position(p.message.body, {number, self == l.calls.begin() ? 0 : *std::prev(self)});
+  const auto previous = std::max(last_before(l.calls, number), last_before(l.broadcasts, number));
+  p.message.body = with_position(p.message.body, {number, previous});
 }
 
 /// An answer that was not delivered is not kept, because its caller has been told `in_doubt`. Neither is that to a
@@ -523,8 +546,9 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   const bool answers_durable_call = !u.is_numbered && !is_answer_kind(e);
   const auto is_unwanted = [&] {
     if (answers_durable_call) return u.is_dropped || !account_of_(e.destination).established;
-    return is_answer_kind(e) || is_notice(e);
+    return is_answer_kind(e) || is_notice(e) || message.is_broadcast;
   };
+  if (message.is_broadcast) note_end_of_broadcast(u, outcome, is_delivered, out);
   const bool is_dead_letter = !is_delivered && !is_unwanted();
   const auto call_id = u.part && u.part->is == role::call ? u.part->call_id : question_id{};
   const auto answered = u.part && u.part->is == role::answer ? u.part->call_id : question_id{};
@@ -535,6 +559,39 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   if (!is_dead_letter) return erase(number);
   u.at = stage::dead_letter;
   ++queues_.at(u.message.message.destination).dead_letters;
+}
+
+/// A broadcast that is under way stays, and so does the newest one, however large it is.
+void turn_outbox::shed_broadcasts(const identity& destination, outbox_effects& out) {
+  auto& l = queues_.at(destination);
+  while (l.broadcast_bytes > broadcast_bytes_max(limits_) && !l.waiting.empty()) {
+    const auto oldest = std::find_if(l.broadcasts.lower_bound(*l.waiting.begin()), l.broadcasts.end(),
+                                     [&l](std::uint64_t number) { return l.waiting.contains(number); });
+    if (oldest == l.broadcasts.end() || *oldest == *l.broadcasts.rbegin()) return;
+    const auto number = *oldest;
+    const error why{errc::table_full,
+                    std::format("more than {} bytes of broadcasts wait for it", broadcast_bytes_max(limits_))};
+    if (l.dropped.count == 0)
+      out.reports.push_back(
+          {"member_is_behind", {why.code, why.detail + ", so its oldest ones are dropped"}, false, destination});
+    l.waiting.erase(number);
+    end(number, failed(0, fault_of(why)), false, out);
+  }
+}
+
+/// Reports the dropped broadcasts as one range, when their receiver has caught up or no broadcast is left.
+void turn_outbox::note_end_of_broadcast(const unsent& u, const answer& outcome, bool is_delivered,
+                                        outbox_effects& out) {
+  const auto& e = u.message.message;
+  auto& l = queues_.at(e.destination);
+  if (auto& d = l.dropped; !is_delivered)
+    d = {d.count + 1, d.count == 0 ? e.sent_ms : d.first_ms, e.sent_ms, {outcome.fault->code, outcome.fault->detail}};
+  const bool has_caught_up = is_delivered && l.broadcast_bytes <= broadcast_bytes_max(limits_) / 2;
+  if (l.dropped.count == 0 || (!has_caught_up && l.broadcasts.size() > 1)) return;
+  const auto [count, first_ms, last_ms, why] = std::exchange(l.dropped, {});
+  const auto text = std::format("{} broadcasts, made from {} to {} (ms since 1970), may not have reached it: {}", count,
+                                first_ms, last_ms, why.detail);
+  out.reports.push_back({"broadcasts_dropped", {why.code, text}, false, e.destination});
 }
 
 void turn_outbox::erase_rows(const envelope& message) {
@@ -554,6 +611,7 @@ void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out
   } else {
     u.at = stage::waiting;
     l.waiting.insert(number);
+    shed_broadcasts(destination, out);
   }
   pump(destination, now, out);
 }
@@ -651,7 +709,9 @@ void turn_outbox::audit() {
   std::size_t charged = 0, retries = 0;
   for (const auto& [number, u] : unsent_) {
     const auto own = queues_.find(u.message.message.destination);
-    assert_that(own != queues_.end() && own->second.calls.contains(number) == u.is_numbered &&
+    assert_that(own != queues_.end() &&
+                    own->second.calls.contains(number) == (u.is_numbered && !u.message.is_broadcast) &&
+                    own->second.broadcasts.contains(number) == u.message.is_broadcast &&
                     own->second.waiting.contains(number) == (u.at == stage::waiting),
                 "a message is in the sets of its lane");
     auto& l = own->second.audited;
@@ -669,7 +729,7 @@ void turn_outbox::audit() {
   assert_that(charged == outbox_shares_.used() + reserve_.used(), "an outbox charges the messages that it keeps");
   for (auto& [destination, l] : queues_) {
     const auto c = std::exchange(l.audited, {});
-    assert_that(l.size != 0 && l.size == c.size && l.calls.size() == c.calls,
+    assert_that(l.size != 0 && l.size == c.size && l.calls.size() + l.broadcasts.size() == c.calls,
                 "a queue has the messages to its destination");
     assert_that(l.waiting.size() == c.waiting && l.dead_letters == c.dead_letters,
                 "a queue knows the stages of its messages");

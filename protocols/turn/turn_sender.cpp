@@ -23,7 +23,7 @@ bool is_promised_answer(const post& p, const open_turn& turn) {
 
 /// Whether the turn fails if the outbox has no quota for this message.
 bool needs_outbox_quota(const post& p, const open_turn& turn) {
-  return p.reliable && !is_promised_answer(p, turn) && !is_notice(p.message);
+  return p.reliable && !p.is_broadcast && !is_promised_answer(p, turn) && !is_notice(p.message);
 }
 
 error beyond_empty_outbox(const capacity& limits) {
@@ -85,6 +85,7 @@ expected<unit> turn_sender::prepare(post& p) const {
 }
 
 expected<unit> turn_sender::count(open_turn& turn, const post& p) {
+  if (p.is_broadcast) turn.sent_bytes += unsent_overhead_bytes + p.message.body.size();
   if (!needs_outbox_quota(p, turn)) return ok();
   const auto& limits = m_.config.limits;
   turn.sent_bytes += unsent_overhead_bytes + p.message.body.size();
@@ -319,6 +320,7 @@ void turn_sender::follow(outbox_effects&& effects) {
     p.reply_to = m_.config.outcomes;
     m_.ready.effects.emplace_back(std::move(p));
   }
+  for (auto& report : effects.reports) m_.ready.effects.emplace_back(std::move(report));
   if (causes_.watches_any()) report_late_causes();
   bool has_dead_letters = false;
   for (auto& ended : effects.ended) {

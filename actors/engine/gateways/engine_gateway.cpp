@@ -303,8 +303,8 @@ inline caf::message_id engine_gateway::open_request_for(const arrival& a, const 
   r.may_stay_unread = is_blocking && !is_awaited;
   if (gate_->access && call.handler) r.handler = rule_name_of(*call.handler);
   if (question)
-    r.sign = [key = *key_, protocol = r.message.protocol, asked = to_bytes(*question)](byte_view results) {
-      return sign_answer(key, protocol, asked, results);
+    r.sign = [key = *key_, request = r.message, asked = to_bytes(*question)](byte_view results) {
+      return sign_answer(key, request, asked, results);
     };
   if (is_blocking || !call.content.match_elements<caf::error>())
     return caf::make_message_id(requests.open(std::move(r)));

@@ -7,6 +7,7 @@
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/transport/router/router_scope.hpp"
 #include "hanse/transport/router/watch_table.hpp"
 

@@ -384,6 +384,7 @@ post remote_actor::make_post(const outgoing& message, const plan& how, byte_view
   p.message.kind = is_tell ? message_kind::tell : message_kind::ask;
   p.message.body = shared_bytes::sharing(std::move(body));
   p.reliable = message.is_reliable.value_or(options.reliable);
+  p.is_broadcast = is_tell && options.broadcasts;
   p.message.trace = message.trace.trace;
   p.parent_span = message.trace.parent_span;
   if (message.request) p.message.set_idempotency_key(options.idempotency_key);

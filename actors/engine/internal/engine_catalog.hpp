@@ -5,6 +5,7 @@
 
 #include "hanse/actors/base/locks.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/engine/interface.hpp"
 #include "hanse/actors/name_bindings.hpp"
 #include "hanse/protocols/routing/engine_access.hpp"
 
@@ -15,11 +16,24 @@ namespace hanse::internal {
 inline constexpr std::size_t kept_rules_max = 65'536;  ///< engines; beyond that, the oldest one's rules are forgotten
 inline constexpr std::size_t failed_starts_max = 4096; ///< engines; beyond that, only the log has all of them
 
+struct peer_list;
+
+/// An engine of the node's configuration or stack, which need not run yet.
+struct declared_engine {
+  std::string name;
+  identity id;
+  std::string protocol = {};
+  std::span<const handler_types> handlers = {}; ///< empty for a program, or for a type with a factory of its own
+  std::shared_ptr<const peer_list> peers = {};  ///< null: it has none
+};
+
 /// Thread-safe.
 class engine_catalog {
 public:
   /// Gives the name to an engine of the configuration, which may start later. No other engine can take it away.
-  void reserve_name(const std::string& name, const identity& engine);
+  void declare(const std::string& name, const identity& engine, const engine_interface& interface,
+               const std::map<std::string, identity>& peers, std::shared_ptr<const peer_list> shared_peers = {});
+  std::vector<declared_engine> declared() const;
 
   /// Notes the name of an engine that `core` has begun to host.
   void add_name(const node_core& core, const std::string& name, const identity& engine);
@@ -42,7 +56,7 @@ public:
 
 private:
   mutable checked_mutex mutex_;
-  std::map<std::string, identity> reserved_ HANSE_GUARDED_BY(mutex_);
+  std::map<std::string, declared_engine> reserved_ HANSE_GUARDED_BY(mutex_);
   std::map<identity, std::string> hosted_ HANSE_GUARDED_BY(mutex_); ///< also some that have ended
   std::size_t swept_at_ HANSE_GUARDED_BY(mutex_) = 0;               ///< the size of `hosted_` after the last sweep
   std::map<identity, access_rules> rules_ HANSE_GUARDED_BY(mutex_);

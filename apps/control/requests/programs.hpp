@@ -55,6 +55,32 @@ struct program_grant {
 
 // --- from the program ---
 
+/// Sends a call to all members of a group. The results are each member of the quorum, followed by a list of its
+/// results.
+struct quorum_of_program {
+  bytes group = {};
+  bool equal = false, judges = false, certified = false;
+
+  void fields(field_list& f) {
+    f("group", group, "in MessagePack, as a [signed value](signed.md) has its signer").required();
+    f("equal", equal, "only equal answers count together");
+    f("judges", judges, "an answer counts only after the program's verdict");
+    f("certified", certified, "the only result is the certificate of an answer");
+  }
+};
+
+struct verdict_of_program {
+  std::uint64_t id = 0;
+  identity from = {};
+  bool accepts = false;
+
+  void fields(field_list& f) {
+    f("id", id).required();
+    f("from", from).required();
+    f("accepts", accepts);
+  }
+};
+
 struct call_of_program {
   std::uint64_t id = 0;
   std::string to = {}, protocol = {}; ///< texts, so that a wrong one fails only its call
@@ -63,6 +89,7 @@ struct call_of_program {
   bool reliable = false, hedged = false;
   std::optional<nlohmann::json> idempotency_key = {}; ///< any value, for the same reason
   std::optional<std::string> traceparent = {};
+  std::optional<quorum_of_program> quorum = {};
 
   void fields(field_list& f) {
     f("id", id, "0 for a one-way message");
@@ -74,6 +101,9 @@ struct call_of_program {
     f("hedged", hedged);
     f("idempotency_key", idempotency_key);
     f("traceparent", traceparent);
+    f("quorum", quorum,
+      "asks [a quorum](committees.md#quorums) of the group `to`; the results are each member and a list of its "
+      "results");
   }
 };
 
@@ -95,6 +125,7 @@ struct line_of_program {
   std::vector<answer_of_program> answers = {};
   std::vector<program_event> events = {};
   std::vector<program_grant> grants = {};
+  std::vector<verdict_of_program> verdicts = {};
   std::optional<std::uint64_t> begun = {}, started = {};
 
   void fields(field_list& f) {
@@ -102,6 +133,7 @@ struct line_of_program {
     f("answers", answers);
     f("events", events);
     f("grants", grants, "for [callbacks](access-control.md#callbacks)");
+    f("verdicts", verdicts, "on the answers that have `needs_verdict`");
     f("begun", begun, "how many calls without an `id` the program has begun so far");
     f("started", started, "the `id` of a call with `mark` that the program has begun");
   }
@@ -135,10 +167,12 @@ struct answer_for_program {
   std::optional<identity> from = {};
   given_body results = {};
   std::optional<call_error> error = {};
+  std::optional<bool> needs_verdict = {};
 
   void fields(field_list& f) {
     f("id", id, "missing if a one-way message is refused");
-    f("from", from, "the member that has answered for a domain");
+    f("from", from, "the member that has answered for a domain or a quorum");
+    f("needs_verdict", needs_verdict, "it is one member's answer for a quorum, and the call stays open");
     results.fields(f);
     f("error", error, "in place of the results");
   }
@@ -224,6 +258,32 @@ struct dial_engine_request {
   };
 };
 
-using program_requests = request_list<host_engine_request, dial_engine_request>;
+struct declared_engines_request {
+  static constexpr request_info info{
+      "declared_engines", audience::programs,
+      "Lists the engines of the node's [stack](committees.md#stacks) and configuration."};
+
+  void fields(field_list&) {}
+
+  struct engine {
+    std::string name = {}, protocol = {};
+    identity id = {};
+    std::vector<identity> peers = {};
+
+    void fields(field_list& f) {
+      f("name", name);
+      f("protocol", protocol);
+      f("identity", id);
+      f("peers", peers);
+    }
+  };
+  struct reply {
+    std::vector<engine> engines = {};
+
+    void fields(field_list& f) { f("engines", engines); }
+  };
+};
+
+using program_requests = request_list<host_engine_request, dial_engine_request, declared_engines_request>;
 
 } // namespace hanse::app

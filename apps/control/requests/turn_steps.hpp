@@ -291,11 +291,12 @@ struct addressed_message {
 
 struct send : addressed_message {
   static constexpr const char* kind = "send";
-  bool reliable = false;
+  bool reliable = false, broadcast = false;
 
   void fields(field_list& f) {
     addressed_message::fields(f);
     f("reliable", reliable);
+    f("broadcast", broadcast, "the node [drops it](committees.md#broadcasts) if its receiver is too far behind");
   }
 };
 

@@ -13,6 +13,7 @@
 #include "hanse/lab/runner/schedule_file.hpp"
 #include "hanse/lab/steps/steps.hpp"
 #include "hanse/node/config/node_config.hpp"
+#include "hanse/node/config/stack_entry.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -54,6 +55,16 @@ json read_engines(object_reader& in) {
 /// Returns the configuration and the engines.
 std::pair<json, json> read_node_settings(object_reader& in) {
   return {read_object(in, "config"), read_engines(in)};
+}
+
+/// Adds the engines of a group's "stack" to its settings. The peers of each are its namesakes in the group.
+void add_stack(object_reader& in, const std::string& group, json& config, json& engines) {
+  in.object("stack", [&](object_reader& entry) {
+    const auto peers_of = [&group](const std::string& engine) { return json("${peers:" + group + '/' + engine + '}'); };
+    const auto stack = read_stack_entry(entry, {{}, in.problems().document().file().parent_path()}, peers_of);
+    engines.insert(engines.end(), stack["engines"].begin(), stack["engines"].end());
+    if (!stack["programs"].empty()) config["programs"] = stack["programs"];
+  });
 }
 
 /// Returns the numbers in a list whose items may have the unit that `key` implies, or nothing for any other value.
@@ -169,7 +180,10 @@ struct key_reader {
       if (part.what != kind::send && part.what != kind::publish) part.per_minute = part.what == kind::put ? 20 : 2;
     }
     if constexpr (std::same_as<T, sim::fault_rule>) in.require("do", joined(all_words<sim::fault_kind>()));
-    if constexpr (std::same_as<T, sim::node_group>) read_node_settings(in); // which read_nodes uses
+    if constexpr (std::same_as<T, sim::node_group>) { // read_nodes uses these
+      read_node_settings(in);
+      (void)in.object_text("stack");
+    }
     sim::visit_keys(keys, part);
     if constexpr (std::same_as<T, sim::link_rule>)
       for (auto& key : in.keys()) part.given.insert(std::move(key));
@@ -296,6 +310,11 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
     for (const auto* key : {"name", "count", "region", "site"}) (void)n.find(key); // read already
     auto [overrides, engines] = read_node_settings(n);
     check_programs(n, names.is_simulated);
+    const auto own_engines = engines.size();
+    add_stack(n, group->name, overrides, engines);
+    for (auto i = own_engines; i < engines.size(); ++i)
+      for (const auto& node : std::span{name, group->count})
+        f.named_at_start.insert(node + '/' + engines[i].value("name", ""));
     engines.insert(engines.end(), defaults.second.begin(), defaults.second.end());
     const auto is_echo = [](const json& e) { return e.is_object() && e.value("name", json()) == "echo"; };
     if (sends && std::ranges::none_of(engines, is_echo)) engines.push_back({{"name", "echo"}, {"type", "echo"}});
@@ -368,7 +387,7 @@ void read_common(object_reader& in, scenario_file& f) {
 bool uses_program(const json& root) {
   const auto has = [](const json& object, const char* key) { return object.contains(key) && !object[key].empty(); };
   const auto has_engines = [&](const json& node) {
-    return has(node, "engines") ||
+    return has(node, "engines") || has(node, "stack") ||
            (has(node, "config") && (has(node["config"], "engines") || has(node["config"], "plugins")));
   };
   return has(root, "steps") || (has(root, "defaults") && has_engines(root["defaults"])) ||

@@ -113,13 +113,14 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
   simulate(options);
   HANSE_TRY(auto started, node::start(world_.actors(), std::move(options)));
   const auto& configured = *engines_.at(original);
-  for (const auto& e : configured) started->core()->catalog->reserve_name(e.name, key_of(original, e).identity());
+  for (const auto& e : configured)
+    started->core()->catalog->declare(e.name, key_of(original, e).identity(), types_.interface_of_type(e.type), e.peers,
+                                      engines.peers_of(e.name));
   for (const auto& e : configured) {
     engine_options own{.name = e.name, .key = key_of(original, e), .peers = e.peers};
     own.callers = e.access.callers;
     own.handler_callers = e.access.handler_callers;
-    if (const auto shared = engines.peers.find(e.name); shared != engines.peers.end())
-      own.shared_peers = shared->second;
+    own.shared_peers = engines.peers_of(e.name);
     engines.starting = e.name;
     const auto spawned = types_.spawn(*started, e.type, std::move(own), e.parameters);
     engines.starting.clear();

@@ -141,7 +141,7 @@ expected<bytes> answer_body(const key_pair& engine, const envelope& call, given_
   HANSE_TRY(auto body, body_of(std::move(results), message_size_max));
   const auto request = request_to_sign(call);
   if (!request) return body;
-  HANSE_TRY(auto signed_body, internal::sign_answer(engine, call.protocol, *request, body));
+  HANSE_TRY(auto signed_body, internal::sign_answer(engine, call, *request, body));
   HANSE_CHECK(check_body(signed_body, message_size_max));
   return signed_body;
 }

@@ -4,6 +4,7 @@
 #include "hanse/actors/base/locks.hpp"
 #include "hanse/node/clients/client_lines.hpp"
 #include "hanse/node/clients/program_calls.hpp"
+#include "hanse/node/clients/program_quorums.hpp"
 #include "hanse/node/commands/json_body.hpp"
 
 namespace hanse::app {
@@ -33,6 +34,7 @@ public:
     asked_.clear();
     guard.unlock();
     lost_answers_.clear();
+    quorums_.clear();
     actor_ = spawn();
     answers_ = port->sink_for_answers([actor = actor_, memory = program.memory->shared_from_this()](auto& answers) {
       count_answers(answers, *memory);
@@ -180,7 +182,24 @@ private:
     for (const auto& event : line.events) port->context.event(event.name, fields_of_event(event));
     for (auto& g : line.grants) HANSE_CHECK(port->grant(g.party, std::move(g.handlers)));
     calls_->take(line);
-    for (auto& call : line.calls) HANSE_CHECK(take_call(call));
+    for (const auto& verdict : line.verdicts) in_actor([this, verdict] { quorums_.take(verdict); });
+    for (auto& call : line.calls) HANSE_CHECK(call.quorum ? take_quorum(call) : take_call(call));
+    return ok();
+  }
+
+  void in_actor(std::function<void()> work) {
+    internal::run_in(caf::actor_cast<caf::strong_actor_ptr>(actor_), std::move(work));
+  }
+
+  expected<unit> take_quorum(call_of_program& call) {
+    if (call.id == 0) return error{errc::bad_value, "a call to a quorum needs an id"};
+    auto made = make_post(call);
+    send(); // the program's earlier calls go first
+    if (!made) add_answer(failed(call.id, fault_of(made.error())));
+    if (made)
+      in_actor([this, request = *std::move(made), wanted = *std::move(call.quorum)] {
+        quorums_.start(caf::actor_cast<caf::strong_actor_ptr>(actor_), request, wanted);
+      });
     return ok();
   }
 
@@ -252,8 +271,10 @@ private:
   const identity id_;
   const bool lasts_;
   const std::shared_ptr<program_calls> calls_;
-  const control_request* program_ = nullptr;     ///< it changes only while there is no actor
-  std::vector<answer_for_program> lost_answers_; ///< only the actor's thread uses them
+  const control_request* program_ = nullptr;          ///< it changes only while there is no actor
+  std::vector<answer_for_program> lost_answers_;      ///< only the actor's thread uses them
+  program_quorums quorums_{*host_.core(), as_msgpack, ///< likewise
+                           [this](answer_for_program a) { write({.answers = std::vector{std::move(a)}}); }};
   client_actor actor_;
   caf::strong_actor_ptr answers_; ///< passes them to `actor_`, whose mailbox has no bound
   post_maker maker_;

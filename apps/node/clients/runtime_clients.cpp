@@ -1,5 +1,6 @@
 #include "hanse/node/clients/runtime_clients.hpp"
 
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/node/clients/client_lines.hpp"
 #include "hanse/node/clients/plain_programs.hpp"
 #include "hanse/node/clients/runtime_durable_clients.hpp"
@@ -23,6 +24,14 @@ expected<dial_engine_request::reply> dial_engine(const node_parts& n, const dial
   else
     HANSE_CHECK(operate::dial_engine(*n.node, request.address));
   return dial_engine_request::reply{where.engine};
+}
+
+expected<declared_engines_request::reply> declared_engines(const node_parts& n, const declared_engines_request&,
+                                                           control_request&) {
+  declared_engines_request::reply listed;
+  for (const auto& e : n.node->core()->catalog->declared())
+    listed.engines.push_back({e.name, e.protocol, e.id, e.peers ? e.peers->identities : std::vector<identity>{}});
+  return listed;
 }
 
 expected<key_pair> program_engines::key_for(const std::string& name, byte_view seed) const {

@@ -48,5 +48,7 @@ private:
 /// advertised by another node.
 expected<dial_engine_request::reply> dial_engine(const node_parts& n, const dial_engine_request& request,
                                                  control_request& context);
+expected<declared_engines_request::reply> declared_engines(const node_parts& n, const declared_engines_request&,
+                                                           control_request&);
 
 } // namespace hanse::app

@@ -403,6 +403,7 @@ private:
   expected<unit> perform(steps::send step) {
     HANSE_TRY(auto p, maker_.make(id_, step.to, step.protocol, {.msgpack = std::move(step.msgpack)}));
     p.reliable = step.reliable;
+    p.is_broadcast = step.broadcast;
     auto& body = p.message.body;
     const bool may_go_in_pieces = p.reliable && !is_event_protocol(p.message.protocol);
     if (!may_go_in_pieces && body.size() > body_size_max) return check_body(body.view(), body_size_max);

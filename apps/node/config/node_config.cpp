@@ -6,6 +6,7 @@
 #include "hanse/node/config/access_config.hpp"
 #include "hanse/node/config/migrations/old_config.hpp"
 #include "hanse/node/config/migrations/relayed_messages.hpp"
+#include "hanse/node/config/stack_entry.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 #include "hanse/text/json/object_reader.hpp"
 #include "hanse/text/text_file.hpp"
@@ -112,9 +113,21 @@ std::vector<fs::path> read_plugins(object_reader& in, const fs::path& base) {
   return files;
 }
 
-std::vector<engine_config> read_engines(object_reader& in, const fs::path& base) {
-  std::vector<engine_config> engines;
-  std::set<std::string> names;
+std::map<std::string, identity> read_identities(object_reader& in, const std::string& key) {
+  std::map<std::string, std::string> texts;
+  in.texts_by_key(key, texts);
+  std::map<std::string, identity> by_name;
+  for (const auto& [name, text] : texts) {
+    if (const auto id = identity::parse(text))
+      by_name.emplace(name, *id);
+    else
+      in.problem(key, name + ": expected the identity of an engine (hk1…), found \"" + text + '"');
+  }
+  return by_name;
+}
+
+void read_engines(object_reader& in, node_config& config, const fs::path& base) {
+  auto& engines = config.engines;
   in.each("engines", [&](object_reader& e) {
     engine_config engine;
     read_engine_settings(e, engine);
@@ -133,12 +146,38 @@ std::vector<engine_config> read_engines(object_reader& in, const fs::path& base)
         engine.serves.push_back(*id);
       else
         e.problem(bracket("serves", i), "expected the name or the identity of a domain, found \"" + serves[i] + '"');
-    if (!names.insert(engine.name).second)
+    if (std::ranges::contains(engines, engine.name, &engine_config::name))
       e.problem("name", "another engine is called \"" + engine.name + "\" already");
     engines.push_back(std::move(engine));
   });
   if (engines.size() > engines_max) in.problem("engines", "more than " + std::to_string(engines_max) + " engines");
-  return engines;
+  in.each("programs", [&](object_reader& p) {
+    auto& program = config.programs.emplace_back(p.name("name"), p.protocol("protocol"));
+    program.peers = read_identities(p, "peers");
+    if (program.peers.contains(config.name)) program.id = program.peers.at(config.name);
+  });
+}
+
+/// The node does not start the programs of a stack.
+void read_stack(object_reader& in, node_config& config, const fs::path& base) {
+  stack_members members;
+  in.require("members", R"(the identities of the engines, as in {"NODE": {"ENGINE": "hk1…"}})");
+  in.object("members", [&](object_reader& m) {
+    for (const auto& node : m.keys()) members[node] = read_identities(m, node);
+    if (!members.contains(config.name)) in.problem("members", "this node, \"" + config.name + "\", is not among them");
+  });
+  auto settings = read_stack_entry(in, {base}, [&](const std::string& engine) {
+    const auto peers = peers_in(members, engine);
+    if (!peers) in.problem("members", peers.error().detail);
+    auto texts = nlohmann::json::object();
+    if (peers)
+      for (const auto& [node, id] : *peers) texts[node] = to_string(id);
+    return texts;
+  });
+  std::erase_if(settings["engines"].get_ref<nlohmann::json::array_t&>(),
+                [](const auto& e) { return e.contains("command"); });
+  object_reader expanded{in.problems(), settings, in.path()};
+  read_engines(expanded, config, base);
 }
 
 std::vector<domain_entry_config> read_domains(object_reader& in, const fs::path& base) {
@@ -288,7 +327,8 @@ node_config read_config(object_reader& in, const fs::path& file) {
   config.control.clock_ahead_ms = std::int64_t{1000} * in.count("clock_ahead_s", 0, 86'400, 0);
   read_trust(in, config.trust);
   for (const auto& group : in.texts("groups")) config.group_files.push_back(resolve(group, base));
-  config.engines = read_engines(in, base);
+  read_engines(in, config, base);
+  in.object("stack", [&](object_reader& s) { read_stack(s, config, base); });
   config.domains = read_domains(in, base);
   read_log_and_metrics(in, config, base);
   config.control.operators = read_nodes(in, "operators");
@@ -350,14 +390,7 @@ void read_engine_settings(object_reader& in, engine_config& engine) {
   engine.type = in.required_text("type");
   engine.parameters = in.object_text("parameters");
   engine.store_quota_bytes = in.number("store_quota_bytes", 1, INT64_MAX, 0);
-  std::map<std::string, std::string> peers;
-  in.texts_by_key("peers", peers);
-  for (const auto& [name, text] : peers) {
-    if (const auto id = identity::parse(text))
-      engine.peers.emplace(name, *id);
-    else
-      in.problem("peers", name + ": expected the identity of an engine (hk1…), found \"" + text + '"');
-  }
+  engine.peers = read_identities(in, "peers");
 }
 
 std::vector<std::pair<std::string, fs::path>> files_to_back_up(const node_config& config) {

@@ -1,5 +1,5 @@
 // The configuration of a node, and functions that read and write it as JSON. Reading checks every value, but does not
-// open the files that are named.
+// open the files that are named, except that of a stack.
 #pragma once
 
 #include "hanse/actors/node_options.hpp"
@@ -30,6 +30,13 @@ struct engine_config {
   std::map<identity, std::string> callers_named;
 
   friend bool operator==(const engine_config&, const engine_config&) = default;
+};
+
+/// An engine that a program will host. The node's other engines find it by its protocol.
+struct program_config {
+  std::string name, protocol;
+  identity id; ///< its peer with the node's name
+  std::map<std::string, identity> peers;
 };
 
 class object_reader;
@@ -73,6 +80,7 @@ struct node_config : node_options {
   std::vector<std::filesystem::path> plugins;     ///< shared objects whose engine types can be used
   std::vector<std::filesystem::path> group_files; ///< for `groups`, as `hanse id group` writes them
   std::vector<engine_config> engines;
+  std::vector<program_config> programs;
   std::vector<domain_entry_config> domains;
   metrics_config metrics;
   std::string mirror;                                  ///< the address of a PostgreSQL database; empty: none

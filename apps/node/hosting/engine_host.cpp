@@ -39,8 +39,7 @@ expected<unit> engine_host::run(const engine_record& e, key_pair key) {
   options.handler_callers = e.access.handler_callers;
   if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
   node_->core()->catalog->keep_rules(e.id, {}); // the record has all rules that still hold
-  if (simulated && e.is_configured && simulated->peers.contains(e.name))
-    options.shared_peers = simulated->peers.at(e.name);
+  if (simulated && e.is_configured) options.shared_peers = simulated->peers_of(e.name);
   if (simulated) simulated->starting = e.name;
   const auto spawned = types_.spawn(*node_, e.type, std::move(options), e.parameters);
   if (simulated) simulated->starting.clear();

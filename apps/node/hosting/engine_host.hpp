@@ -17,6 +17,10 @@ namespace hanse::app {
 struct simulated_engines {
   std::map<std::string, std::shared_ptr<const internal::peer_list>> peers; ///< of the configured engines, by name
   std::string starting; ///< the engine whose constructor may run, for the report of a crash
+
+  std::shared_ptr<const internal::peer_list> peers_of(const std::string& engine) const {
+    return peers.contains(engine) ? peers.at(engine) : nullptr;
+  }
 };
 
 /// Only guarded_engines gives access to it, so a function that takes an engine_host runs under the lock.

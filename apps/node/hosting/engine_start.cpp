@@ -54,7 +54,8 @@ expected<unit> record_configured_engines(engine_host& h, const std::vector<engin
     static_cast<engine_config&>(e) = configured;
     e.access = h.keep_rules(id, configured);
     e.id = id;
-    h.node().core()->catalog->reserve_name(e.name, id);
+    h.node().core()->catalog->declare(e.name, id, h.types().interface_of_type(e.type), e.peers,
+                                      h.simulated ? h.simulated->peers_of(e.name) : nullptr);
     if (key)
       keys.emplace(id, *key);
     else if (e.place == engine_place::here)

@@ -105,10 +105,11 @@ expected<recovered_node> recover_from_mirror(const node_config& config, const ke
                                       (seen ? "not whole: it was being filled, or was given up" : "empty") +
                                       ". Check the setting \"mirror\", or restore a backup"};
   if (seen->has_restarted && !silent.empty())
-    return error{errc::in_doubt,
-                 std::format("{0} has restarted since its last commit, {1}, and {2} does not answer, so {2} may have "
-                             "replaced it. Start {2}. If it has no later commits, remove it from the setting \"mirror\"",
-                             seen->server.name, seen->server.last_commit, silent.front())};
+    return error{
+        errc::in_doubt,
+        std::format("{0} has restarted since its last commit, {1}, and {2} does not answer, so {2} may have "
+                    "replaced it. Start {2}. If it has no later commits, remove it from the setting \"mirror\"",
+                    seen->server.name, seen->server.last_commit, silent.front())};
   HANSE_TRY(auto outdated, outdated_database(data, seen->head));
   HANSE_TRY(const auto is_taken, mirror.take_over(seen->head));
   HANSE_TRY(const auto fenced, mirror.look()); // the old machine may have committed until just now

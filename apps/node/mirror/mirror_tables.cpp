@@ -220,8 +220,9 @@ expected<bool> mirror_tables::begin_again(const std::optional<mirror_head>& seen
 }
 
 expected<bool> mirror_tables::take_over(const mirror_head& seen) {
-  return changes_head("UPDATE hanse_head SET epoch = epoch + 1 WHERE only_row AND epoch = $1 AND snapshot IS NOT NULL RETURNING 1",
-                      {seen.epoch});
+  return changes_head(
+      "UPDATE hanse_head SET epoch = epoch + 1 WHERE only_row AND epoch = $1 AND snapshot IS NOT NULL RETURNING 1",
+      {seen.epoch});
 }
 
 expected<unit> mirror_tables::leave(const mirror_head& own, std::uint64_t spared) {
@@ -252,10 +253,11 @@ expected<unit> mirror_tables::write_snapshot(const state& since, record_store& d
     HANSE_CHECK(server_.run("INSERT INTO hanse_snapshots VALUES ($1, $2, $3)", {snapshot, parts++, sealed}));
     return ok();
   }));
-  HANSE_CHECK(server_.run("UPDATE hanse_head SET snapshot = $1, snapshot_parts = $2, snapshot_bytes = $3, since = $4, "
-                          "logged_bytes = logged_bytes - $5 WHERE only_row AND epoch = $6 AND since <= $4 AND number >= $4 "
-                          "AND $2 = (SELECT count(*) FROM hanse_snapshots WHERE snapshot = $1)",
-                          {snapshot, parts, size, since.head.number, since.logged_bytes, since.head.epoch}));
+  HANSE_CHECK(
+      server_.run("UPDATE hanse_head SET snapshot = $1, snapshot_parts = $2, snapshot_bytes = $3, since = $4, "
+                  "logged_bytes = logged_bytes - $5 WHERE only_row AND epoch = $6 AND since <= $4 AND number >= $4 "
+                  "AND $2 = (SELECT count(*) FROM hanse_snapshots WHERE snapshot = $1)",
+                  {snapshot, parts, size, since.head.number, since.logged_bytes, since.head.epoch}));
   HANSE_CHECK(erase_other_snapshots());
   // In steps, because a statement that takes long would count as a server that does not answer.
   for (bool has_more = true; has_more && !gives_up();) {

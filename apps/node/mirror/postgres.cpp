@@ -77,8 +77,8 @@ postgres::postgres(std::string address, wait_hooks hooks) : address_(std::move(a
   std::map<std::string, std::vector<std::string>> lists;
   for (const auto* option = parsed; option->keyword; ++option)
     if (option->val)
-      lists[option->keyword] = std::string_view{option->val} | std::views::split(',') |
-                               std::ranges::to<std::vector<std::string>>();
+      lists[option->keyword] =
+          std::string_view{option->val} | std::views::split(',') | std::ranges::to<std::vector<std::string>>();
   pq().conninfoFree(parsed);
   const auto &hosts = lists["host"], &hostaddrs = lists["hostaddr"], &ports = lists["port"];
   const auto at = [](const auto& list, std::size_t i) { return i < list.size() ? list[i] : std::string{}; };
@@ -128,10 +128,23 @@ expected<unit> postgres::connect() {
   pq().conninfoFree(parsed);
   // What the address says overrides the values before it. Empty values after it override nothing.
   const auto server = chosen_ ? servers_[*chosen_] : listed_server{};
-  const std::array<const char*, 9> names{"connect_timeout", "target_session_attrs", "application_name", "dbname",
-                                         "target_session_attrs", "host", "hostaddr", "port", nullptr};
-  const std::array values{"3", "read-write", "hanse", address_.c_str(), chosen_ ? "any" : "", server.host.c_str(),
-                          server.hostaddr.c_str(), server.port.c_str()};
+  const std::array<const char*, 9> names{"connect_timeout",
+                                         "target_session_attrs",
+                                         "application_name",
+                                         "dbname",
+                                         "target_session_attrs",
+                                         "host",
+                                         "hostaddr",
+                                         "port",
+                                         nullptr};
+  const std::array values{"3",
+                          "read-write",
+                          "hanse",
+                          address_.c_str(),
+                          chosen_ ? "any" : "",
+                          server.host.c_str(),
+                          server.hostaddr.c_str(),
+                          server.port.c_str()};
   connection_.reset(pq().connectdbParams(names.data(), values.data(), 1), pq().finish);
   if (connection_) server_name_ = std::format("{}:{}", pq().host(connection_.get()), pq().port(connection_.get()));
   if (pq().status(connection_.get()) != CONNECTION_OK) return fail(pq().errorMessage(connection_.get()));

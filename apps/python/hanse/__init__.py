@@ -13,6 +13,7 @@
 
 from . import sim
 from .callers import Caller, Member
+from .committees import Committee
 from .deadlines import time_left
 from .declared import convert
 from .domains import Domain
@@ -32,7 +33,7 @@ from .structs import Struct
 from .topics import Event, Events, EventsAndGaps, Gap, Topic
 from .values import Identity
 
-__all__ = ["Caller", "Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps",
+__all__ = ["Caller", "Collector", "Committee", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps",
            "Failure", "Gap", "GivenUp", "Group", "Identity", "Key", "Member", "Node", "Object", "Outcome", "OwnNode", "Promise",
            "Publisher", "Remote", "Sender", "Signed", "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of",
            "parameters", "seal", "sim", "start", "time_left"]

@@ -182,10 +182,17 @@ class Context:
         self._turn().add({"do": "send", "to": str(engine), "protocol": text_of(protocol, "a protocol"), "reliable": True,
                           "msgpack": pack(message, handler)})
 
+    def broadcast(self, engines: Iterable[str | Identity], protocol: str, *message: Any, handler: str | None = None) -> None:
+        """Like `send`, to each of these engines, such as `Committee.others`. It never fails because of a receiver. If one is too
+        far behind, the node drops its oldest broadcasts."""
+        step = {"do": "send", "protocol": text_of(protocol, "a protocol"), "reliable": True, "broadcast": True,
+                "msgpack": pack(message, handler)}
+        for engine in engines:
+            self._turn().add({**step, "to": str(engine)})
+
     def send_to_peers(self, protocol: str, *message: Any, handler: str | None = None) -> None:
-        """Like `send`, to each of `peers`."""
-        for peer in self.peers.values():
-            self.send(peer, protocol, *message, handler=handler)
+        """Broadcasts to each of `peers`."""
+        self.broadcast(self.peers.values(), protocol, *message, handler=handler)
 
     def publish(self, topic: str | Topic, *event: Any, handler: str | None = None) -> None:
         """Publishes an event in the engine's name, when the turn has committed. It reaches a kept topic exactly once, unless

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Generator, Sequence
 from typing import Any, NoReturn
 
 from . import deadlines, traces
+from .committees import Committee, find_in_stack
 from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, Error
 from .event_fields import texts_of
@@ -18,6 +19,7 @@ from .handlers import Handlers, log, log_failure, outcome_of_raising, pack_answe
 from .remotes import Receiver, Remote, Routes
 from .senders import Sender
 from .session import Session
+from .signed import Group
 from .tasks import HandlerTasks
 from .values import DESCRIPTION_PROTOCOL, Identity
 
@@ -98,6 +100,17 @@ class Engine:
     def sender(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = True) -> Sender:
         """Like `Node.sender`, but this engine is the caller."""
         return Sender(self.remote(engine, protocol, timeout=timeout, reliable=reliable))
+
+    async def sibling(self, protocol: str, *, timeout: float = 10.0, reliable: bool = False) -> Remote:
+        """Returns a handle to the other engine of the node's stack or configuration that speaks this protocol."""
+        found = await find_in_stack(self._link, protocol, self.name, False)
+        return self.remote(found["identity"], protocol, timeout=timeout, reliable=reliable)
+
+    async def committee(self, protocol: str) -> Committee:
+        """Returns the engines of the node's stack that speak this protocol, one at each node. Less than a third may be faulty."""
+        await self
+        found = await find_in_stack(self._link, protocol, self.name, True)
+        return Committee(self, protocol, Group.quorum_of({found["identity"], *found["peers"]}))
 
     def grant(self, party: str, handlers: Sequence[str]) -> None:
         """Lets an engine, or a node with all its engines, call these handlers although the default rule refuses it. Use it for

@@ -28,11 +28,12 @@ STALE_DEADLINES_MAX = 1024  # of calls that have ended, beyond as many as are op
 class _Call:
     """A call of the program, until the node has answered it."""
 
-    __slots__ = "line", "answer", "large_bytes"
+    __slots__ = "line", "answer", "judge", "large_bytes"
 
-    def __init__(self, line: Line, answer: asyncio.Future[Line]):
+    def __init__(self, line: Line, answer: asyncio.Future[Line], judge: Callable[[Line], bool] | None):
         self.line = line
         self.answer = answer
+        self.judge = judge
         size = len(line["msgpack"])
         self.large_bytes = size if size > ENVELOPE_BYTES_MAX else 0
 
@@ -48,7 +49,7 @@ class Session:
         self._loop = asyncio.get_running_loop()
         self._called = called
         self._callers = Callers()
-        self._output: dict[str, list[bytes]] = {"events": [], "grants": [], "answers": [], "calls": []}
+        self._output: dict[str, list[bytes]] = {"events": [], "grants": [], "answers": [], "verdicts": [], "calls": []}
         self._output_bytes = 0
         self._output_since = 0.0
         self._ids = itertools.count(1)
@@ -81,11 +82,12 @@ class Session:
         assert isinstance(why, Error)
         return why
 
-    def call(self, line: Line) -> asyncio.Future[Line]:
+    def call(self, line: Line, judge: Callable[[Line], bool] | None = None) -> asyncio.Future[Line]:
         """Sends a call as soon as there is room, after the earlier ones to its receiver. Returns its answer, which may be an
-        `Error`. A call that is cancelled or times out keeps its room until the node has answered it."""
+        `Error`. A call that is cancelled or times out keeps its room until the node has answered it. `judge` says whether
+        a member's answer counts for a quorum."""
         number = line["id"] = next(self._ids)
-        call, to = _Call(line, self._loop.create_future()), line["to"]
+        call, to = _Call(line, self._loop.create_future(), judge), line["to"]
         if to in self._queues or not self._has_room(call):
             self._waiting[number] = call
             self._queues.setdefault(to, collections.deque()).append(number)
@@ -198,7 +200,7 @@ class Session:
                 self._reported = -1
                 self.flush()
         for answer in line.get("answers", ()):
-            self._settle(answer)
+            self._judge(answer) if "needs_verdict" in answer else self._settle(answer)
         if self._queues:
             self._send_waiting()
         for call in [line] if "turn" in line or "read" in line or "refused" in line else line.get("calls", ()):  # the first if durable
@@ -214,8 +216,17 @@ class Session:
             self.flush()
             self.connection.write(encode({"channel": self.channel.number, "started": number}))
 
+    def _judge(self, answer: Line) -> None:
+        """An exception of the judge ends the call."""
+        call, accepts = self._open[answer["id"]], False
+        try:
+            accepts = not call.answer.done() and call.judge is not None and call.judge(answer)
+        except Exception as e:
+            call.answer.set_exception(e)
+        self.add("verdicts", {"id": answer["id"], "from": answer["from"], "accepts": accepts})
+
     def _settle(self, answer: Line) -> None:
-        call = self._open.pop(answer["id"], None)
+        call = self._open.pop(answer.get("id", 0), None)
         if not call:
             return
         to = call.line["to"]

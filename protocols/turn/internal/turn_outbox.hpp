@@ -16,6 +16,9 @@
 // The engine chooses where its calls go, so a call takes the share of its destination. An answer takes the share of
 // the asker's node, because a node can ask in the names of any number of engines. A node can also make the engine call
 // any number of destinations. Once it has caused more than its share, its messages leave a quarter to the others.
+//
+// Broadcasts take no share, so a turn never fails because of them. Each destination has a bound for them instead,
+// beyond which its oldest ones are dropped. A broadcast is no cause of later messages, and never becomes a dead letter.
 #pragma once
 
 #include "hanse/crypto/internal/assertions.hpp"
@@ -65,6 +68,7 @@ struct ended_message {
 struct outbox_effects {
   std::vector<post> posts; ///< their outcomes go to `settle`
   std::vector<ended_message> ended;
+  std::vector<turn_report> reports;
   std::size_t read_bytes = 0; ///< of the bodies that were read from the disk for these
   error failure = {};         ///< a stored body cannot be read, so the engine must stop
 };
@@ -210,9 +214,18 @@ private:
   struct queue_totals {
     std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, dead_letters = 0;
   };
+  /// A range of broadcasts that is not reported yet.
+  struct dropped_broadcasts {
+    std::uint64_t count = 0;
+    time_ms first_ms = 0, last_ms = 0; ///< when their turns ended
+    error why = {};                    ///< of the last one
+  };
   /// The messages to one destination.
   struct destination_queue {
-    std::set<std::uint64_t> calls; ///< all but answers
+    std::set<std::uint64_t> calls; ///< all but answers and broadcasts
+    std::set<std::uint64_t> broadcasts;
+    std::size_t broadcast_bytes = 0;
+    dropped_broadcasts dropped = {};
     std::set<std::uint64_t> waiting;
     std::size_t size = 0, sibling_messages = 0, window_bytes = 0;
     std::size_t places = queue_places_at_first; ///< for small messages in the window; each success adds one
@@ -239,6 +252,8 @@ private:
   void wait(std::uint64_t number, time_ms until);
   bool is_overdue(const envelope& e, time_ms now) const;
   void pump(const identity& destination, time_ms now, outbox_effects& out);
+  void shed_broadcasts(const identity& destination, outbox_effects& out);
+  void note_end_of_broadcast(const unsent& u, const answer& outcome, bool is_delivered, outbox_effects& out);
   void transmit(std::uint64_t number, time_ms now, outbox_effects& out);
   void end(std::uint64_t number, answer outcome, bool is_delivered, outbox_effects& out);
 

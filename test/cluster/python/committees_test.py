@@ -1,0 +1,91 @@
+"""Committees and quorums in Python, and a stack in a node's configuration."""
+
+import asyncio
+import json
+import unittest
+
+import hanse
+from kit import NodeTest, wait_for
+
+
+class Oracle:
+    def __init__(self, price):
+        self._price, self.questions, self.heard = price, 0, []
+
+    def price(self, caller, product):
+        self.questions += 1
+        return self._price
+
+    def hear(self, caller, news):
+        self.heard.append(news)
+
+
+class Committees(NodeTest):
+    async def four_oracles(self):
+        """The fourth one runs nowhere."""
+        a, b = await self.start("a"), await self.start("b")
+        await self.meet(a, b)
+        self.oracles = [Oracle(price) for price in (5, 5, 6)]
+        self.engines = [await node.engine("oracle/1.0")(oracle) for node, oracle in zip((a, b, b), self.oracles)]
+        group = hanse.Group.quorum_of([*(engine.identity for engine in self.engines), hanse.Key().identity])
+        self.node = a
+        return hanse.Committee(self.engines[0], "oracle/1.0", group)
+
+    async def test_a_quorum_takes_any_answers_or_equal_ones_or_accepted_ones(self):
+        oracles = await self.four_oracles()
+        self.assertEqual((oracles.quorum, oracles.faulty, len(oracles.others)), (3, 1, 3))
+        self.assertEqual(oracles.members[oracles.place], self.engines[0].identity)
+        self.assertEqual(sorted((await oracles.ask("price", "tea")).values()), [5, 5, 6])
+        self.assertEqual(list((await oracles.ask("price", "tea", count=2, equal=True)).values()), [5, 5])
+        dearest = await oracles.ask("price", "tea", count=1, accept=lambda member, price: price > 5)
+        self.assertEqual(dearest, {self.engines[2].identity: 6})
+
+    async def test_a_quorum_fails_when_it_is_impossible_or_late_or_its_predicate_raises(self):
+        oracles = await self.four_oracles()
+        with self.assertRaisesRegex(hanse.Error, "too few members can still agree"):
+            await oracles.ask("price", "tea", accept=lambda member, price: price > 5)
+        with self.assertRaisesRegex(hanse.Error, "no quorum has answered in time"):
+            await oracles.ask("price", "tea", equal=True, timeout=2)
+        with self.assertRaises(ZeroDivisionError):
+            await oracles.ask("price", "tea", accept=lambda member, price: 1 / 0)
+        await wait_for(lambda: all(oracle.questions == 3 for oracle in self.oracles))
+
+    async def test_a_certificate_has_the_answer_on_which_enough_members_agree(self):
+        oracles = await self.four_oracles()
+        agreed = await oracles.certify("price", "tea", count=2)
+        self.assertTrue(agreed.is_by(hanse.Group(2, oracles.members), type="hanse.answer", context="oracle/1.0"))
+        self.assertEqual(agreed.value[1:], [5])
+
+    async def test_broadcasts_reach_the_other_members_from_plain_and_from_durable_engines(self):
+        oracles = await self.four_oracles()
+        await oracles.broadcast("hear", "plain")
+        await wait_for(lambda: [oracle.heard for oracle in self.oracles] == [[], ["plain"], ["plain"]])
+
+        class Herald:
+            def __init__(self, context):
+                context.broadcast(oracles.others, "oracle/1.0", "hear", "durable")
+
+        await self.node.durable_engine("herald/1.0", name="herald")(Herald)
+        await wait_for(lambda: self.oracles[2].heard == ["plain", "durable"])
+
+    async def test_a_program_finds_the_engines_of_the_stack_in_its_nodes_configuration(self):
+        (self.folder / "stack.json").write_text(json.dumps({"engines": [{"name": "first", "type": "echo"}]}))
+        identities = {}
+        for name in "ab":
+            (keys := self.folder / name / "data/engines").mkdir(parents=True, mode=0o700)
+            for parent in keys.parents[:2]:
+                parent.chmod(0o700)
+            made = await self.shell("--json", "id", "new", "--no-passphrase", "--out", keys / "first.key")
+            identities[name] = json.loads(made)["identity"]
+        stack = {"file": str(self.folder / "stack.json"), "members": {name: {"first": engine} for name, engine in identities.items()}}
+        a, b = await asyncio.gather(*(self.start(name, engines=[], stack=stack) for name in "ab"))
+        await self.meet(a, b)
+        engine = await a.engine("asker/1.0", name="asker")(object())
+        self.assertEqual(await (await engine.sibling("echo/1.0"))("hi"), "hi")
+        self.assertEqual(await (await engine.committee("echo/1.0")).ask("hi"), dict.fromkeys(identities.values(), "hi"))
+        with self.assertRaisesRegex(hanse.Error, '"asker" needs one engine with the protocol bank/1.0.*"first" speaks echo/1.0'):
+            await engine.sibling("bank/1.0")
+
+
+if __name__ == "__main__":
+    unittest.main()
