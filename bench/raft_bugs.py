@@ -28,9 +28,9 @@ BUGS = {
         ("sleep_for(heartbeat);", 'sleep_for(heartbeat);\n      if (length_) store_.put("last_index", *std::exchange(length_, {}));'),
         ("  hanse::identity leader_; ", "  std::optional<index_t> length_;\n  hanse::identity leader_; ")],
     "an earlier term's entry commits by counting": [  # the entry that a new leader adds would hide it
-        ("if (const auto i = matched[majority() - 1]; log(i).term == term()) apply_up_to(i);",
-         "apply_up_to(matched[majority() - 1]);"),
-        ("extend_log({term()});", "for (auto& [id, other] : others_) replicate(other);")],
+        ("if (const auto i = matched[servers_.quorum() - 1]; log(i).term == term()) apply_up_to(i);",
+         "apply_up_to(matched[servers_.quorum() - 1]);"),
+        ("extend_log({term()});", "replicate_to_all();")],
     "a stale leader serves reads": [
         ("    auto answer = ", '    if (!e.value) return store_.get<std::int64_t>("value/" + e.key, 0);\n    auto answer = ')],
     "the log is not truncated": [
@@ -57,7 +57,8 @@ def build_plugins(prefix: Path, work: Path) -> None:
     for number, changes in enumerate(BUGS.values()):
         folder = work / f"bug{number}"
         folder.mkdir(exist_ok=True)
-        shutil.copy(ROOT / "apps/examples/raft_plugin.cpp", folder)
+        for file in "raft_plugin.cpp", "ordered.hpp":
+            shutil.copy(ROOT / "apps/examples" / file, folder)
         (folder / "raft.hpp").write_text(with_bug((ROOT / "apps/examples/raft.hpp").read_text(), changes))
         project += f"hanse_add_plugin({folder.name} SOURCES {folder.name}/raft_plugin.cpp)\n"
     (work / "CMakeLists.txt").write_text(project)

@@ -34,6 +34,13 @@ foreach(example seat_sales replicas bank transactions raft)
   hanse_compile_quickly(${example})
 endforeach()
 
+add_executable(store_test store/store_test.cpp)
+target_link_libraries(store_test PRIVATE hanse::test hanse_build_options)
+hanse_add_plugin(store_plugin SOURCES store/store_plugin.cpp)
+target_link_libraries(store_plugin PRIVATE hanse_build_options)
+set_target_properties(store_plugin PROPERTIES OUTPUT_NAME store LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+hanse_compile_quickly(store_test store_plugin)
+
 # The tutorial's application is a project of its own, which test/package/weather.py builds. These targets are for tools.
 add_executable(weather EXCLUDE_FROM_ALL weather/main.cpp)
 add_executable(weather_test EXCLUDE_FROM_ALL weather/test.cpp)
@@ -79,9 +86,10 @@ if(HANSE_BUILD_TESTS)
       --set plugin=$<TARGET_FILE:jobs_plugin>)
     set_tests_properties(example_jobs_${runner} PROPERTIES LABELS ${runner} TIMEOUT 180)
   endforeach()
+  add_test(NAME example_store COMMAND store_test WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/store)
   add_test(NAME example_compare_gossip COMMAND compare_gossip)
   add_test(NAME example_flood_dissemination COMMAND flood_dissemination)
   set_tests_properties(example_compare_gossip example_flood_dissemination PROPERTIES PASS_REGULAR_EXPRESSION "   5  [0-9%. ]+\n")
-  set_tests_properties(example_seat_sales example_replicas example_bank example_transactions example_raft example_cordial_miners
+  set_tests_properties(example_seat_sales example_replicas example_bank example_transactions example_raft example_store example_cordial_miners
     example_compare_gossip example_flood_dissemination PROPERTIES LABELS sim TIMEOUT 300)
 endif()

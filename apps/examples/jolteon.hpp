@@ -1,5 +1,5 @@
 // Jolteon, the two-chain HotStuff of Gelashvili et al. ("Jolteon and Ditto", 2021), as a durable engine that orders
-// commands. The replicas are the engine's peers, and fewer than a third of them may be faulty.
+// commands for its siblings. The replicas are the engine's committee, and fewer than a third of them may be faulty.
 //
 // Reading a signed value or a certificate verifies it, so the handlers only ask who has signed. A vote leaves when its
 // turn has committed, so a replica that crashes remembers it.
@@ -8,8 +8,10 @@
 // may be lost. It keeps all committed blocks, and its pool has no share for each client.
 #pragma once
 
+#include "ordered.hpp"
+
+#include <hanse/actors/committee.hpp>
 #include <hanse/actors/durable.hpp>
-#include <hanse/actors/signed.hpp>
 
 #include <algorithm>
 #include <map>
@@ -83,14 +85,7 @@ public:
 
   replica(hanse::durable_context context, const parameters& p)
       : context_(std::move(context)), timeout_(p.timeout_ms), chain_(p.chain) {
-    for (const auto& [name, id] : context_.peers())
-      if (id != context_.self()) others_.emplace(id, context_.remote<replica>(id, {.reliable = false}));
-    std::vector<hanse::identity> ids{context_.self()};
-    for (const auto& [id, other] : others_) ids.push_back(id);
-    const auto quorum = hanse::signer_group::quorum_of(ids);
-    if (!quorum) throw std::invalid_argument{"the peers make no quorum: " + to_string(quorum.error())};
     if (p.timeout_ms == 0) throw std::invalid_argument{"timeout_ms must be at least 1"};
-    replicas_ = *quorum;
     advance_round(std::max(round_of(qc_high_), round_of(tc_)) + 1);
     commit();
   }
@@ -103,9 +98,13 @@ public:
     if (std::max(pool_.size(), clients_.size()) >= pool_max)
       return hanse::error{hanse::errc::queue_full, "too many commands wait; try again"};
     auto answer = clients_.emplace(c, hanse::deferred<height_t>{})->second;
-    for (const auto& [id, other] : others_) other.share(c).send();
-    share(c);
+    order(c);
     return answer;
+  }
+
+  void order(const command& c) {
+    replicas_.broadcast<&replica::share>(c);
+    share(c);
   }
 
   void share(const command& c) {
@@ -124,13 +123,13 @@ public:
     context_.event("voted", {{"round", b->round}, {"block", id_of(b)}});
     const auto v = context_.sign(jolteon::vote{b->round, id_of(b)}, chain_);
     if (leader(b->round + 1) == context_.self()) return vote(v);
-    others_.at(leader(b->round + 1)).vote(v).send();
+    replicas_[leader(b->round + 1)].vote(v).send();
   }
 
   /// A vote may overtake its block, so the next leader also collects those of the next few rounds.
   void vote(const hanse::signed_value<jolteon::vote>& v) {
-    if (v->round < round_ || v->round > round_ + others_.size() || leader(v->round + 1) != context_.self()) return;
-    auto& votes = votes_.try_emplace(v->round, replicas_, chain_).first->second;
+    if (v->round < round_ || v->round >= round_ + replicas_.size() || leader(v->round + 1) != context_.self()) return;
+    auto& votes = votes_.try_emplace(v->round, replicas_.group(), chain_).first->second;
     if (const auto qc = votes.add(v)) on_qc(qc);
     lead_if_busy();
   }
@@ -141,7 +140,7 @@ public:
     if (t->round == round_) timeouts_.add(t);
     if (timeouts_.has_quorum()) {
       on_tc(timeout_certificate{timeouts_.votes()});
-      if (leader(round_) != context_.self()) others_.at(leader(round_)).advance(tc_).send();
+      if (leader(round_) != context_.self()) replicas_[leader(round_)].advance(tc_).send();
     }
     lead_if_busy();
   }
@@ -153,14 +152,14 @@ public:
 
   /// Sends a replica that has missed a block that block and its nearest ancestors.
   void fetch(const hanse::certificate<jolteon::vote>& newest) {
-    if (!others_.contains(hanse::caller().id) || !is_valid(newest)) return;
+    if (!is_valid(newest)) return;
     std::vector<signed_block> found;
     for (quorum_certificate qc = newest; qc && found.size() < fetch_max; qc = found.back()->qc) {
       const auto b = store_.get<signed_block>("block/" + qc->value().block);
       if (!b) break;
       found.push_back(*b);
     }
-    if (!found.empty()) others_.at(hanse::caller().id).blocks(found).send();
+    if (!found.empty()) replicas_[hanse::caller().id].blocks(found).send();
   }
 
   /// The first block must be the missing one, and each further one the parent of the one before.
@@ -174,19 +173,20 @@ public:
     commit();
   }
 
-  HANSE_METHODS(submit, share, propose, vote, time_out, advance, fetch, blocks)
+  HANSE_METHODS(submit, order, share, propose, vote, time_out, advance, fetch, blocks)
+  HANSE_FOR_MEMBERS(order, share, propose, vote, time_out, advance, fetch, blocks)
 
 private:
   // --- lead a round ---
 
-  const hanse::identity& leader(round_t r) const { return replicas_.members()[r % replicas_.members().size()]; }
+  const hanse::identity& leader(round_t r) const { return replicas_.members()[r % replicas_.size()]; }
 
   /// A leader votes for its block at once, so it proposes only once in a round.
   void lead() {
     if (leader(round_) != context_.self() || voted_round_ >= round_) return;
     const auto tc = round_of(qc_high_) + 1 == round_ ? timeout_certificate{} : tc_;
     const auto b = context_.sign(block{round_, qc_high_, tc, context_.now_ms(), next_batch()}, chain_);
-    for (const auto& [id, other] : others_) other.propose(b).send();
+    replicas_.broadcast<&replica::propose>(b);
     propose(b);
   }
 
@@ -210,7 +210,7 @@ private:
     store_.put("voted_round", r);
   }
 
-  bool is_valid(const quorum_certificate& qc) const { return !qc || qc->is_by(replicas_, chain_); }
+  bool is_valid(const quorum_certificate& qc) const { return !qc || qc->is_by(replicas_.group(), chain_); }
 
   void on_qc(const quorum_certificate& qc) {
     if (round_of(qc) <= round_of(qc_high_)) return;
@@ -225,7 +225,7 @@ private:
     if (r <= round_) return;
     round_ = r;
     votes_.erase(votes_.begin(), votes_.lower_bound(r));
-    timeouts_ = {replicas_, chain_};
+    timeouts_ = {replicas_.group(), chain_};
     context_.start(keep_time(r));
   }
 
@@ -238,19 +238,18 @@ private:
     co_await hanse::sleep_for(timeout_ - timeout_ / 4);
     for (bool is_repeat = false; r == round_; is_repeat = true) {
       // The others may still be in an earlier round, so they also get the reason for this one.
-      if (is_repeat && !tc_.empty() && round_of(tc_) + 1 == r)
-        for (const auto& [id, other] : others_) other.advance(tc_).send();
+      if (is_repeat && !tc_.empty() && round_of(tc_) + 1 == r) replicas_.broadcast<&replica::advance>(tc_);
       stop_voting(r);
       context_.event("timed_out", {{"round", r}});
       const auto t = context_.sign(timeout{r, qc_high_}, chain_);
-      for (const auto& [id, other] : others_) other.time_out(t).send();
+      replicas_.broadcast<&replica::time_out>(t);
       time_out(t);
       co_await hanse::sleep_for(timeout_);
     }
   }
 
   bool is_valid(const timeout_certificate& tc) const {
-    hanse::collector<timeout> timeouts{replicas_, chain_};
+    hanse::collector<timeout> timeouts{replicas_.group(), chain_};
     for (const auto& t : tc) {
       if (t->round != round_of(tc) || !is_valid(t->qc_high)) return false;
       timeouts.add(t);
@@ -294,7 +293,8 @@ private:
     context_.event("commit", {{"height", height}, {"round", b->round}, {"block", id_of(b)}});
     for (const auto& c : b->commands) {
       if (store_.get<height_t>(key_of(c))) continue;
-      store_.put(key_of(c), height); // an application would apply the command here
+      store_.put(key_of(c), height);
+      for (const auto& sibling : consumers_) sibling.deliver(c).send();
       std::erase(pool_, c);
       while (auto client = clients_.extract(c)) client.mapped().set(height);
     }
@@ -303,8 +303,8 @@ private:
   /// Asks any replica for a block. If no answer comes, the next certificate makes this one ask again.
   void ask_for(const hanse::certificate<jolteon::vote>& qc) {
     missing_ = qc->block;
-    const auto any = static_cast<std::ptrdiff_t>(context_.random().below(others_.size()));
-    std::next(others_.begin(), any)->second.fetch(qc).send();
+    const auto& others = replicas_.others();
+    replicas_[others[context_.random().below(others.size())]].fetch(qc).send();
   }
 
   // --- commands ---
@@ -332,8 +332,8 @@ private:
   hanse::engine_store store_ = context_.store();
   const std::chrono::milliseconds timeout_;
   const std::string chain_;
-  std::map<hanse::identity, hanse::remote<replica>> others_;
-  hanse::signer_group replicas_;
+  const hanse::committee<replica> replicas_ = context_.committee<replica>({.reliable = false});
+  const std::vector<hanse::remote<consumer>> consumers_ = context_.siblings<consumer>();
 
   // These three are also in the store.
   round_t voted_round_ = store_.get<round_t>("voted_round", 0); ///< the last in which it has voted or timed out

@@ -1,10 +1,13 @@
 // Raft (Ongaro and Ousterhout 2014, figure 2) as a durable engine that replicates numbers by key. The servers are the
-// engine's peers. It has no snapshots and no changes of membership.
+// engine's committee. It also orders commands for its siblings. It has no snapshots and no changes of membership.
 //
 // The paper asks a server to update stable storage before it responds. A durable engine needs no code for that,
 // because the messages of a turn leave when its writes have committed.
 #pragma once
 
+#include "ordered.hpp"
+
+#include <hanse/actors/committee.hpp>
 #include <hanse/actors/durable.hpp>
 
 #include <algorithm>
@@ -16,12 +19,14 @@ namespace raft {
 using term_t = std::uint64_t;
 using index_t = std::uint64_t;
 
-/// An entry of the log. One without a value only reads.
+/// An entry of the log. One without a value or a command only reads.
 struct entry {
   term_t term = 0;
   std::string key = {};
   std::optional<std::int64_t> value = {};
+  std::string command = {};
   HANSE_FIELDS(term, key, value)
+  HANSE_OPTIONAL_FIELDS(command)
 };
 
 class server {
@@ -32,21 +37,22 @@ public:
   static constexpr std::size_t batch_max = 64;       ///< entries in one message
   static constexpr std::size_t key_size_max = 256;
 
-  explicit server(hanse::durable_context context) : context_(std::move(context)) {
-    for (const auto& [name, id] : context_.peers())
-      if (id != context_.self()) others_[id].handle = context_.remote<server>(id, {.reliable = false});
-    context_.start(keep_time());
-  }
+  explicit server(hanse::durable_context context) : context_(std::move(context)) { context_.start(keep_time()); }
 
   /// Any server takes `put` and `get`, which return the key's value. A key begins with the value 0.
   hanse::deferred<std::int64_t> put(std::string key, std::int64_t value) { return propose({term(), key, value}); }
   hanse::deferred<std::int64_t> get(std::string key) { return propose({term(), key}); }
 
+  void order(const std::string& command) {
+    if (!leader_ || command.size() > key_size_max) return;
+    is_leader() ? extend_log({.term = term(), .command = command}) : servers_[leader_].order(command).send();
+  }
+
   void request_vote(term_t their_term, index_t their_index, term_t their_last_term) {
     const bool is_up_to_date = std::pair{their_last_term, their_index} >= std::pair{last_term(), last_index()};
     if (!is_current(their_term) || !is_up_to_date || store_.get("voted_for", sender()) != sender()) return;
     vote_for(sender());
-    others_.at(sender()).handle.grant_vote(term()).send();
+    servers_[sender()].grant_vote(term()).send();
   }
 
   void grant_vote(term_t their_term) {
@@ -55,8 +61,7 @@ public:
 
   void append_entries(term_t their_term, index_t previous, term_t previous_term, const std::vector<entry>& entries,
                       index_t committed) {
-    if (!others_.contains(sender())) return;
-    const auto& leader = others_.at(sender()).handle;
+    const auto leader = servers_[sender()];
     if (!is_current(their_term)) return leader.append_result(term(), false, applied()).send(); // it learns the new term
     leader_ = sender();
     votes_.clear();
@@ -73,21 +78,21 @@ public:
   /// `their_index` is an entry up to which the follower's log is the leader's.
   void append_result(term_t their_term, bool success, index_t their_index) {
     if (!is_current(their_term) || !is_leader()) return;
-    auto& other = others_.at(sender());
+    auto& other = followers_.at(sender());
     if (success) {
       other.matched = std::max(other.matched, their_index);
       commit_replicated();
     } else {
       other.next = std::max(other.matched, std::min(their_index, last_index())) + 1;
     }
-    if (other.next <= last_index()) replicate(other);
+    if (other.next <= last_index()) replicate(sender());
   }
 
-  HANSE_METHODS(put, get, request_vote, grant_vote, append_entries, append_result)
+  HANSE_METHODS(put, get, order, request_vote, grant_vote, append_entries, append_result)
+  HANSE_FOR_MEMBERS(order, request_vote, grant_vote, append_entries, append_result)
 
 private:
   struct follower {
-    hanse::remote<server> handle;
     index_t next = 1, matched = 0;
   };
 
@@ -99,7 +104,6 @@ private:
 
   static hanse::identity sender() { return hanse::caller().id; }
   bool is_leader() const { return leader_ == context_.self(); }
-  std::size_t majority() const { return (others_.size() + 1) / 2 + 1; }
 
   // --- elections ---
 
@@ -110,7 +114,7 @@ private:
     while (true) {
       co_await hanse::sleep_for(heartbeat);
       if (is_leader())
-        for (auto& [id, other] : others_) replicate(other);
+        replicate_to_all();
       else if (context_.now_ms() >= election_at_ms_)
         stand_for_election();
     }
@@ -124,9 +128,8 @@ private:
     clients_.clear(); // they get `in_doubt`, because the next leader may still commit their entries
   }
 
-  /// Whether a server of the current term has sent the message. A later term becomes the current one.
+  /// Whether a message is of the current term. A later term becomes the current one.
   bool is_current(term_t their_term) {
-    if (!others_.contains(sender())) return false;
     if (their_term > term()) begin_term(their_term);
     return their_term == term();
   }
@@ -134,7 +137,7 @@ private:
   void stand_for_election() {
     begin_term(term() + 1);
     vote_for(context_.self());
-    for (const auto& [id, other] : others_) other.handle.request_vote(term(), last_index(), last_term()).send();
+    servers_.broadcast<&server::request_vote>(term(), last_index(), last_term());
     count_vote(context_.self());
   }
 
@@ -146,11 +149,11 @@ private:
 
   void count_vote(const hanse::identity& voter) {
     votes_.insert(voter);
-    if (votes_.size() < majority()) return;
+    if (votes_.size() < servers_.quorum()) return;
     votes_.clear();
     leader_ = context_.self();
     context_.event("leader", {{"term", term()}});
-    for (auto& [id, other] : others_) other = {other.handle, last_index() + 1, 0};
+    for (const auto& id : servers_.others()) followers_[id] = {last_index() + 1, 0};
     extend_log({term()}); // entries of earlier terms commit only with one of this term
   }
 
@@ -159,10 +162,7 @@ private:
   hanse::deferred<std::int64_t> propose(const entry& e) {
     if (e.key.size() > key_size_max) return hanse::error{hanse::errc::too_long, "the key is too long"};
     if (!leader_) return hanse::error{hanse::errc::not_found, "there is no leader; try again"};
-    if (!is_leader()) {
-      const auto& leader = others_.at(leader_).handle;
-      return e.value ? leader.put(e.key, *e.value) : leader.get(e.key);
-    }
+    if (!is_leader()) return e.value ? servers_[leader_].put(e.key, *e.value) : servers_[leader_].get(e.key);
     auto answer = clients_[last_index() + 1];
     extend_log(e);
     return answer;
@@ -175,28 +175,35 @@ private:
 
   void extend_log(const entry& e) {
     write_last(last_index() + 1, e);
-    for (auto& [id, other] : others_) replicate(other);
+    replicate_to_all();
     commit_replicated();
   }
 
-  void replicate(follower& other) {
+  void replicate_to_all() {
+    for (const auto& id : servers_.others()) replicate(id);
+  }
+
+  void replicate(const hanse::identity& id) {
+    auto& other = followers_.at(id);
     const auto previous = other.next - 1;
     std::vector<entry> entries;
     while (other.next <= last_index() && entries.size() < batch_max) entries.push_back(log(other.next++));
-    other.handle.append_entries(term(), previous, log(previous).term, std::move(entries), applied()).send();
+    servers_[id].append_entries(term(), previous, log(previous).term, std::move(entries), applied()).send();
   }
 
   void commit_replicated() {
     std::vector<index_t> matched{last_index()};
-    for (const auto& [id, other] : others_) matched.push_back(other.matched);
+    for (const auto& [id, other] : followers_) matched.push_back(other.matched);
     std::ranges::sort(matched, std::greater{});
-    if (const auto i = matched[majority() - 1]; log(i).term == term()) apply_up_to(i);
+    if (const auto i = matched[servers_.quorum() - 1]; log(i).term == term()) apply_up_to(i);
   }
 
   void apply_up_to(index_t committed) {
     for (auto i = applied() + 1; i <= committed; ++i) {
       const auto e = log(i);
       if (e.value) store_.put("value/" + e.key, *e.value);
+      if (!e.command.empty())
+        for (const auto& c : consumers_) c.deliver(e.command).send();
       store_.put("applied", i);
       context_.event("applied", {{"index", i}, {"term", e.term}});
       if (const auto client = clients_.extract(i)) client.mapped().set(store_.get<std::int64_t>("value/" + e.key, 0));
@@ -205,9 +212,11 @@ private:
 
   hanse::durable_context context_;
   hanse::engine_store store_ = context_.store();
-  std::map<hanse::identity, follower> others_;
-  hanse::identity leader_;          ///< of the current term, if it is known
-  std::set<hanse::identity> votes_; ///< empty unless this server is a candidate
+  hanse::committee<server> servers_ = context_.committee<server>({.reliable = false}).with_majority();
+  std::vector<hanse::remote<consumer>> consumers_ = context_.siblings<consumer>();
+  std::map<hanse::identity, follower> followers_; ///< of this term's leader
+  hanse::identity leader_;                        ///< of the current term, if it is known
+  std::set<hanse::identity> votes_;               ///< empty unless this server is a candidate
   hanse::time_ms election_at_ms_ = 0;
   std::map<index_t, hanse::deferred<std::int64_t>> clients_; ///< of this term's leader, by their entries
 };

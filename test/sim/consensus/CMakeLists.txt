@@ -6,6 +6,7 @@ add_custom_command(OUTPUT ${planted}/jolteon.hpp ${planted}/jolteon_plugin.cpp
   DEPENDS ${example}/jolteon.hpp ${example}/jolteon_plugin.cpp plant_bugs.cmake VERBATIM)
 hanse_add_plugin(jolteon_bugs SOURCES ${planted}/jolteon_plugin.cpp ${planted}/jolteon.hpp)
 hanse_add_plugin(fast_hotstuff SOURCES fast_hotstuff.cpp)
+target_include_directories(jolteon_bugs PRIVATE ${example})
 foreach(plugin jolteon_bugs fast_hotstuff)
   target_link_libraries(${plugin} PRIVATE hanse_build_options)
   set_target_properties(${plugin} PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)

@@ -12,8 +12,8 @@ function(plant name right wrong)
   set(text "${text}" PARENT_SCOPE)
 endfunction()
 
-plant(small_quorum "hanse::signer_group::quorum_of(ids)"
-  "hanse::signer_group::of(static_cast<std::uint32_t>(2 * ids.size() / 3), ids)")
+plant(small_quorum "context_.committee<replica>({.reliable = false})"
+  "context_.committee<replica>(with_small_quorum(context_.committee<replica>().members()), {.reliable = false})")
 plant(two_votes "b->round <= voted_round_" "b->round < voted_round_")
 plant(ignored_lock "round_of(b.qc) >= round_of(t->qc_high)" "true")
 plant(unstored_vote [[store_.get<round_t>("voted_round", 0)]] "0")
@@ -21,12 +21,18 @@ plant(unchecked_round "b.round == round_of(b.qc) + 1" "true")
 plant(dies [[store_.put("voted_round", r)]] "std::_Exit(3)")
 
 file(WRITE ${TO}/jolteon.hpp [[
+#include <hanse/actors/signed.hpp>
+
 #include <cstdlib>
 #include <string_view>
 
 inline bool is_planted(std::string_view bug) {
   const char* chosen = std::getenv("JOLTEON_BUG");
   return chosen && chosen == bug;
+}
+
+inline hanse::signer_group with_small_quorum(const std::vector<hanse::identity>& ids) {
+  return *hanse::signer_group::of(static_cast<std::uint32_t>(2 * ids.size() / 3), ids);
 }
 ]] "${text}")
 file(READ ${FROM}/jolteon_plugin.cpp plugin)
