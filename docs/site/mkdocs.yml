@@ -48,6 +48,7 @@ nav:
   - Building applications:
       - Start here: building.md
       - Your first engines:
+          - guide/two-engines.md
           - guide/engines.md
           - guide/waiting.md
           - guide/testing.md
@@ -58,6 +59,7 @@ nav:
           - guide/tutorial.md
           - guide/recall.md
       - Further chapters:
+          - guide/composing.md
           - guide/examples.md
           - guide/typed-actors.md
           - guide/embedding.md
@@ -82,6 +84,7 @@ nav:
           - reference/http.md
           - reference/engines.md
           - reference/values.md
+          - reference/committees.md
           - reference/errors.md
           - reference/routing.md
           - reference/access-control.md

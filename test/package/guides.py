@@ -17,8 +17,8 @@ from pathlib import Path
 PAGES = Path(__file__).resolve().parents[2] / "docs/guide"
 # A guide continues where those before it in its row have ended.
 ROWS = [["nodes", "domains", "access-control", "topics", "content", "monitoring", "backups", "group-domains", "keys"],
-        ["cluster"], ["simulation"], ["experiments", "shards"], ["testing"], ["plugins"], ["embedding"], ["middleman"], ["examples"],
-        ["recall"], ["routing"], ["theory"], ["large-simulations"]]
+        ["cluster"], ["simulation"], ["experiments", "shards"], ["testing"], ["plugins"], ["embedding"], ["middleman"], ["examples"], ["composing"],
+        ["recall"], ["routing"], ["theory"], ["large-simulations"], ["two-engines"]]
 # tutorial.sh, test/sim/consensus, nat.py, spread_test.py, sites.py and weather.py follow these.
 ELSEWHERE = {"first-bug", "faulty-replicas", "nat", "objects", "offline", "tutorial"}
 PASTED = "hticket1", "hdomain1", "hinvite1", "hengine1", "urn:eris:", "hk1", "hg1"
