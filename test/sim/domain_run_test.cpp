@@ -3,7 +3,6 @@
 
 #include "hanse/lab/faults/byzantine_faults.hpp"
 #include "hanse/lab/plan/work.hpp"
-#include "hanse/lab/search/shrink.hpp"
 #include "hanse/protocols/topics/topic_event.hpp"
 
 #include <doctest/doctest.h>
