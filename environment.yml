@@ -16,8 +16,7 @@ dependencies:
   - libboost-headers # for msgpack-cxx
   - nlohmann_json >=3.11,<4
   - cli11 <3
-  - cpp-httplib <1
-  - zstd # for cpp-httplib
+  - libboost-devel
   - libpq
   # the tests and benchmarks
   - doctest

@@ -52,7 +52,7 @@ target_link_libraries(hanse_test INTERFACE hanse::sim)
 
 # The local sockets and the commands behind them, for the program and for nodes inside other programs.
 file(GLOB folders LIST_DIRECTORIES true text control node/*)
-list(FILTER folders EXCLUDE REGEX "/node/(engines|life|mirror|[^/]*\\.[a-z]+)$")
+list(FILTER folders EXCLUDE REGEX "/node/(engines|http|life|mirror|[^/]*\\.[a-z]+)$")
 hanse_layer(control
   FOLDERS ${folders}
   USES hanse::actors
@@ -64,14 +64,22 @@ if(NOT HANSE_BUILD_PROGRAM)
   return()
 endif()
 
+# HTTP is a unit of its own, because Boost's headers are large.
+hanse_sources(http_sources ${CMAKE_CURRENT_SOURCE_DIR}/node/http)
+add_library(hanse_http STATIC ${http_sources})
+target_link_libraries(hanse_http PUBLIC hanse::crypto
+  PRIVATE $<LINK_ONLY:hanse::control> Boost::headers OpenSSL::SSL nlohmann_json::nlohmann_json hanse_build_options)
+target_compile_options(hanse_http PRIVATE -Wno-deprecated-declarations) # Boost 1.74 uses std::aligned_storage
+hanse_choose_optimisation(http)
+
 # The command line, the mirror and the laboratory. Their sources do not use CAF.
 set(folders node/mirror cli)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_layer(app
   FOLDERS ${folders} ${lab_PROGRAM}
   USES hanse::sim_core $<LINK_ONLY:hanse::sim> $<LINK_ONLY:hanse::control> hanse::crypto hanse::protocols hanse::transport hanse::domains
-       nlohmann_json::nlohmann_json
-  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads ${CMAKE_DL_LIBS} $<BUILD_INTERFACE:msgpackc-cxx>)
+       hanse_http nlohmann_json::nlohmann_json
+  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto Threads::Threads ${CMAKE_DL_LIBS} $<BUILD_INTERFACE:msgpackc-cxx>)
 target_include_directories(hanse_app SYSTEM PRIVATE ${libpq_INCLUDE_DIRS}) # node/mirror/postgres.cpp loads the library
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}" HANSE_CAF_VERSION="${CAF_VERSION}"
   HANSE_COMPILER="${CMAKE_CXX_COMPILER_ID}-${CMAKE_CXX_COMPILER_VERSION}")
@@ -109,8 +117,7 @@ set(folders node/engines node/life lab/agent lab/simulation)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_sources(runtime_sources ${folders})
 add_library(hanse_runtime OBJECT ${runtime_sources} start_node.cpp)
-target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
-                                    hanse_build_options)
+target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json hanse_build_options)
 hanse_choose_optimisation(runtime)
 target_compile_definitions(hanse_runtime PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 

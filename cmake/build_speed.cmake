@@ -109,7 +109,7 @@ endfunction()
 function(hanse_choose_optimisation name)
   if(name MATCHES "^(${HANSE_QUICK_LIBRARIES})$")
     hanse_compile_quickly(hanse_${name})
-  elseif(name MATCHES "^(control|app|runtime)$") # little of a node's work passes them, and small code is quicker to compile
+  elseif(name MATCHES "^(control|http|app|runtime)$") # little of a node's work passes them, and small code is quicker to compile
     target_compile_options(hanse_${name} PRIVATE $<$<CONFIG:Release>:-Os>)
   elseif(HANSE_QUICK_BUILD)
     # The linker keeps the first copy of an inline function. So optimised layers go before a program's own code, whose

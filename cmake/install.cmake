@@ -72,10 +72,7 @@ function(hanse_install_licences component destination)
     execute_process(COMMAND [[${PROJECT_SOURCE_DIR}/scripts/licences]] ${options} \"\$ENV{DESTDIR}\${folder}\" [[${libraries}]]
       COMMAND_ERROR_IS_FATAL ANY)" COMPONENT ${component})
 endfunction()
-set(hanse_program_libraries cli11=${CLI11_CONFIG})
-if(httplib_CONFIG) # it may consist of a header only
-  list(APPEND hanse_program_libraries cpp-httplib=${httplib_CONFIG})
-endif()
+set(hanse_program_libraries cli11=${CLI11_CONFIG} boost=${Boost_INCLUDE_DIRS}/boost/version.hpp)
 if(CAF_CONFIG AND (HANSE_BUNDLE_CAF OR hanse_caf_type STREQUAL STATIC_LIBRARY))
   list(APPEND hanse_program_libraries caf=${CAF_CONFIG})
 endif()

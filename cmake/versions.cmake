@@ -15,7 +15,7 @@ set(hanse_versions
   "nlohmann_json 3.11    4"
   "msgpack       4.1     8"
   "CLI11         2.1     3"
-  "httplib       0.11    1"
+  "Boost         1.74    2"
   "libpq         14      -"
   "doctest       2.4.9   3")
 

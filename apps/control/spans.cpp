@@ -58,13 +58,13 @@ std::string party_of(const trace_step& step, bool is_receiver) {
   return name.empty() ? to_string(is_destination ? step.destination : step.source) : name;
 }
 
-json otlp_span(const span& s) {
+json otlp_span(const span& s, const std::string& handler) {
   const auto& first = s.steps.front();
   const auto* failed = failed_step_of(s);
   // A late answer or a repeated request does not prolong the caller's span.
   const auto* answer = s.is_at_receiver ? nullptr : answer_of_span(s);
   const auto& last = answer ? *answer : s.steps.back();
-  const auto name = first.protocol + (first.handler.empty() ? "" : ' ' + first.handler);
+  const auto name = first.protocol + (handler.empty() ? "" : ' ' + handler);
   json out{
       {"traceId", s.trace},
       {"spanId", s.id},
@@ -74,7 +74,7 @@ json otlp_span(const span& s) {
       {"endTimeUnixNano", unix_nano_of(last)},
       {"attributes", otlp_attributes({{"rpc.system", "hanse"},
                                       {"rpc.service", first.protocol},
-                                      {"rpc.method", first.handler},
+                                      {"rpc.method", handler},
                                       {"error.type", failed ? failed->detail.substr(0, failed->detail.find(':')) : ""},
                                       {"hanse.node.name", last.node_name},
                                       {"hanse.sender", party_of(first, false)},
@@ -143,8 +143,13 @@ std::vector<span> span_table::take(const std::function<bool(const span&)>& is_du
 }
 
 json otlp_of(const std::vector<span>& spans) {
+  std::map<std::optional<std::string>, std::string> handlers; // of messages; only a receiver's node knows them
+  for (const auto& s : spans)
+    for (const auto& step : s.steps)
+      if (!step.handler.empty()) handlers[step.sender_span] = step.handler;
   std::map<json, json> by_resource;
-  for (const auto& s : spans) by_resource[resource_of(s)].push_back(otlp_span(s));
+  for (const auto& s : spans)
+    by_resource[resource_of(s)].push_back(otlp_span(s, handlers[s.steps.front().sender_span]));
   auto resources = json::array();
   for (const auto& [attributes, own] : by_resource) {
     const json scope{{"scope", {{"name", "hanse"}}}, {"spans", own}};

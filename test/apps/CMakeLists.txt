@@ -23,11 +23,11 @@ hanse_test(apps_test LABEL unit USES fake_node nlohmann_json::nlohmann_json
     units_test.cpp
     watch_test.cpp)
 
-hanse_test(apps_health_test LABEL cluster USES hanse_runtime httplib::httplib nlohmann_json::nlohmann_json SOURCES health_test.cpp)
+hanse_test(apps_health_test LABEL cluster USES hanse_runtime nlohmann_json::nlohmann_json SOURCES health_test.cpp)
 
 hanse_test(apps_sim_test LABEL sim USES hanse_runtime nlohmann_json::nlohmann_json SOURCES sim_scenario_test.cpp)
 
-hanse_test(apps_cluster_test LABEL cluster USES fake_node httplib::httplib nlohmann_json::nlohmann_json
+hanse_test(apps_cluster_test LABEL cluster USES fake_node nlohmann_json::nlohmann_json
   SOURCES
     child_process_test.cpp
     cluster_run_test.cpp

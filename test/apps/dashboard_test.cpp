@@ -3,8 +3,7 @@
 #include "apps/captured_run.hpp"
 #include "apps/watched_backend.hpp"
 #include "hanse/cli/watch/dashboard.hpp"
-
-#include <httplib.h>
+#include "hanse/node/http/http_client.hpp"
 
 namespace dashboard_test {
 
@@ -19,7 +18,7 @@ namespace {
 struct served {
   watched_node a{"a", "b"}, b{"b", "a"};
   dashboard server = start({a.socket, b.socket});
-  httplib::Client client{"127.0.0.1", server.port};
+  http_client client{"http://127.0.0.1:" + std::to_string(server.port)};
   std::string root = "/" + server.token + "/";
 
   static dashboard start(std::vector<std::filesystem::path> sockets) {
@@ -28,10 +27,13 @@ struct served {
     return *std::move(started);
   }
 
-  httplib::Response get(const std::string& path, const httplib::Headers& headers = {}) {
-    auto reply = client.Get(path, headers);
-    REQUIRE_MESSAGE(reply, path);
+  http_response send(const http_request& request) {
+    auto reply = client.send(request, std::chrono::seconds{30});
+    REQUIRE_MESSAGE(reply, request.target);
     return *reply;
+  }
+  http_response get(const std::string& path, const decltype(http_headers::fields)& headers = {}) {
+    return send({"GET", path, {headers}});
   }
   json ask(const std::string& what) {
     const auto reply = get(root + what);
@@ -72,22 +74,22 @@ TEST_CASE("requests under another host name are refused, because another page co
 
 TEST_CASE("the dashboard accepts only requests that read") {
   served s;
-  CHECK(s.client.Post(s.root + "api/now", "{}", "application/json")->status == 405);
-  CHECK(s.client.Delete(s.root + "api/now")->status == 405);
-  CHECK(s.client.Head(s.root + "api/now")->status == 200);
+  CHECK(s.send({"POST", s.root + "api/now", {}, "{}"}).status == 405);
+  CHECK(s.send({"DELETE", s.root + "api/now"}).status == 405);
+  CHECK(s.send({"HEAD", s.root + "api/now"}).status == 200);
 }
 
 TEST_CASE("the dashboard does not compress, although a browser offers it") {
   served s;
   const auto reply = s.get(s.root, {{"Accept-Encoding", "gzip, deflate, br"}});
   CHECK(reply.status == 200);
-  CHECK(!reply.has_header("Content-Encoding"));
+  CHECK(!reply.headers.find("Content-Encoding"));
 }
 
 TEST_CASE("the dashboard listens only on loopback") {
   served s;
-  httplib::Client other{"127.0.0.2", s.server.port};
-  CHECK(!other.Get(s.root));
+  http_client other{"http://127.0.0.2:" + std::to_string(s.server.port)};
+  CHECK(!other.send({"GET", s.root}, std::chrono::seconds{30}));
 }
 
 TEST_CASE("the page contains its styles and scripts, and may load nothing from elsewhere") {
@@ -105,14 +107,14 @@ TEST_CASE("the page contains its styles and scripts, and may load nothing from e
     CAPTURE(part);
     CHECK(!has(rest, part));
   }
-  const auto policy = reply.get_header_value("Content-Security-Policy");
+  const auto policy = reply.headers.find("Content-Security-Policy").value_or("");
   CHECK(has(policy, "default-src 'none'"));
   CHECK(has(policy, "connect-src 'self'"));
   const auto nonce = policy.substr(policy.find("nonce-") + 6, 32);
   CHECK(has(page, "<script nonce=\"" + nonce + "\">"));
   CHECK(!has(s.get(s.root).body, nonce)); // another one each time
-  CHECK(reply.get_header_value("Cache-Control") == "no-store");
-  CHECK(reply.get_header_value("Referrer-Policy") == "no-referrer");
+  CHECK(reply.headers.find("Cache-Control") == "no-store");
+  CHECK(reply.headers.find("Referrer-Policy") == "no-referrer");
 }
 
 TEST_CASE("one answer has everything that the page shows") {
@@ -181,7 +183,7 @@ TEST_CASE("questions about routes and blocklaces go to the node that the page na
        {"left_out", 0}});
   const auto lace = s.get(s.root + "api/lace.svg?node=1&domain=hk1lab");
   CHECK(lace.status == 200);
-  CHECK(has(lace.get_header_value("Content-Type"), "image/svg+xml"));
+  CHECK(lace.content_type == "image/svg+xml");
   CHECK(has(lace.body, "class=\"block bad\""));
   CHECK(has(lace.body, "&lt;b&gt;a"));
   CHECK(s.b.backend.last_request()["domain"] == "hk1lab");

@@ -1,11 +1,11 @@
 // What a node answers to health checks.
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/actors/system_config.hpp"
+#include "hanse/node/http/http_client.hpp"
 #include "hanse/node/life/runtime_health.hpp"
 
 #include <caf/actor_system.hpp>
 #include <doctest/doctest.h>
-#include <httplib.h>
 
 namespace health_test {
 
@@ -25,7 +25,8 @@ TEST_CASE("a node that is asked to stop stays healthy, and one that has failed i
   const auto server = app::serve_health(settings, system, life, findings, mirror);
   REQUIRE(server);
   const auto status_of = [&metrics](const char* path) {
-    const auto answer = httplib::Client{"127.0.0.1", metrics.port}.Get(path);
+    const auto answer = app::http_client{"http://127.0.0.1:" + std::to_string(metrics.port)}.send(
+        {"GET", path}, std::chrono::seconds{30});
     return answer ? answer->status : 0;
   };
   life.request_end();

@@ -5,6 +5,7 @@
 #include "hanse/text/json/body_text.hpp"
 
 #include <atomic>
+#include <charconv>
 
 namespace hanse::app::ingress {
 namespace {
@@ -17,6 +18,18 @@ constexpr std::chrono::seconds silence_max{15};  ///< proxies close a connection
 
 std::atomic<std::size_t> open_streams = 0;
 
+const std::string retry_line = "retry: 1000\n";
+
+std::string end_text(const http_response& why) {
+  return "event: end\ndata: " + why.body + "\n\n";
+}
+
+http_response streaming(std::function<void(const stream_writer&)> stream) {
+  return {.content_type = "text/event-stream",
+          .headers = {{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}}},
+          .stream = std::move(stream)};
+}
+
 class topic_stream {
 public:
   explicit topic_stream(node_link& node) : node_(node), is_admitted_(++open_streams <= http_streams_max) {}
@@ -27,15 +40,17 @@ public:
     --open_streams;
   }
 
-  expected<unit> open(const std::string& topic, const std::string& last_event_id) {
+  expected<unit> open(const std::string& topic, const std::string& last_event_id, std::uint32_t history) {
     if (!is_admitted_)
       return error{errc::table_full, std::to_string(http_streams_max) + " streams are open; close one of them"};
     const bool resumes = !last_event_id.empty();
     const auto given = parse_topic_cursor(last_event_id);
     const error foreign{errc::bad_value, "Last-Event-ID is not the id of an event of this topic"};
     if (resumes && !given) return foreign;
-    HANSE_TRY(const auto opened,
-              node_.ask(topic_subscribe_request{.topic = topic, .cursor = last_event_id, .notices = true}));
+    topic_subscribe_request request{.topic = topic, .cursor = last_event_id, .notices = true};
+    if (!resumes) request.history = history;
+    knows_start_ = resumes || history == 0;
+    HANSE_TRY(const auto opened, node_.ask(request));
     subscription_ = opened.subscription;
     cursor_ = resumes ? *given : topic_cursor{opened.topic.value_or(identity{}), opened.began_ms};
     if (cursor_.topic != opened.topic) return foreign;
@@ -47,12 +62,12 @@ public:
   }
 
   void run(const stream_writer& write) {
-    auto text = "retry: 1000\n" + event_text("ready", json::object());
+    auto text = retry_line + (knows_start_ ? event_text("ready", json::object()) : "event: ready\ndata: {}\n\n");
     for (auto written_at = steady_now(); write(text);) {
       if (!text.empty()) written_at = steady_now();
       auto next = fetch();
       if (!next) { // the client resumes at its last id
-        write("event: end\ndata: " + refusal(503, next.error()).body + "\n\n");
+        write(end_text(refusal(503, next.error())));
         return;
       }
       text = next->empty() && steady_now() > written_at + silence_max ? ":\n\n" : *std::move(next);
@@ -100,17 +115,29 @@ private:
 
   node_link& node_;
   const bool is_admitted_;
+  bool knows_start_ = true; ///< otherwise, the node says later where the history begins
   std::uint64_t subscription_ = 0;
   topic_cursor cursor_;
 };
 
 } // namespace
 
-http_response stream_topic(node_link& node, const std::string& topic, const std::string& last_event_id) {
+http_response stream_topic(node_link& node, const std::string& topic, const http_request& request) {
+  const auto wanted = request.parameter("history").value_or("0");
+  std::uint32_t history = 0;
+  const auto [end, why] = std::from_chars(wanted.data(), wanted.data() + wanted.size(), history);
+  if (why != std::errc{} || end != wanted.data() + wanted.size())
+    return refusal(400, {errc::bad_value, "history is a number of events"});
   const auto stream = std::make_shared<topic_stream>(node);
-  if (const auto opened = stream->open(topic, last_event_id); !opened) return response_to({opened.error()});
-  return {.headers = {{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}},
-          .stream = [stream](const stream_writer& write) { stream->run(write); }};
+  const auto last_id = request.headers.find("Last-Event-ID");
+  const auto opened = stream->open(topic, last_id.value_or(""), history);
+  if (opened) return streaming([stream](const stream_writer& write) { stream->run(write); });
+  // An EventSource gives up for good after any status but 200, and tries again after the end of a stream.
+  auto refused = response_to({opened.error()});
+  const bool may_pass = refused.status == 429 || refused.status >= 500;
+  const bool is_event_source = last_id || request.headers.find("Accept").value_or("").contains("text/event-stream");
+  if (!may_pass || !is_event_source) return refused;
+  return streaming([text = retry_line + end_text(refused)](const stream_writer& write) { write(text); });
 }
 
 } // namespace hanse::app::ingress

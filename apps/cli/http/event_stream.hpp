@@ -9,6 +9,6 @@ namespace hanse::app::ingress {
 inline constexpr std::size_t http_streams_max = 256;
 
 /// Subscribes, and returns the stream or a refusal. The subscription ends with the response. `node` must outlive it.
-http_response stream_topic(node_link& node, const std::string& topic, const std::string& last_event_id);
+http_response stream_topic(node_link& node, const std::string& topic, const http_request& request);
 
 } // namespace hanse::app::ingress

@@ -5,8 +5,10 @@
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/descriptor_limit.hpp"
 #include "hanse/control/stop_signals.hpp"
+#include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <charconv>
@@ -17,12 +19,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr std::size_t http_body_max = 4 << 20; ///< bytes; its parsed JSON can take 30 times as much
+constexpr std::size_t http_connections_max = 1024;
 constexpr std::size_t secret_size_min = 32;         ///< characters of a token that the operator has written
 constexpr std::chrono::seconds predecessor_wait{3}; ///< for the node to end the engine of this command's last run
 
 struct http_options {
   std::vector<std::string> engines, domains, topics;
-  std::string listen = "127.0.0.1:8780", name = "http", directory;
+  std::string listen = "127.0.0.1:8780", name = "http", directory, access_log;
   std::uint32_t timeout_s = 30;
 };
 
@@ -54,14 +58,12 @@ expected<unit> add_names(std::vector<service_name>& to, const std::vector<std::s
   return ok();
 }
 
-struct listen_address {
-  std::string host;
-  std::uint16_t port = 0;
-};
-
-expected<listen_address> read_address(const std::string& text) {
+expected<http_settings> read_address(const std::string& text) {
   const auto colon = text.rfind(':');
-  listen_address made{text.substr(0, colon)};
+  http_settings made{.host = text.substr(0, colon),
+                     .advice = "choose another one with --listen",
+                     .body_max = http_body_max,
+                     .connections_max = http_connections_max};
   if (made.host.starts_with('[') && made.host.ends_with(']')) made.host = made.host.substr(1, made.host.size() - 2);
   const auto [end, why] = std::from_chars(text.data() + (colon + 1), text.data() + text.size(), made.port);
   if (colon == text.npos || made.host.empty() || why != std::errc{} || end != text.data() + text.size())
@@ -102,7 +104,24 @@ expected<identity> await_engine(node_link& node) {
   }
 }
 
-expected<unit> serve_until_stopped(command_context& c, const http_options& o, const listen_address& address,
+/// A line has neither headers nor the query, so no token reaches the file.
+expected<unit> add_access_log(http_handlers& handlers, const std::string& path) {
+  auto* const opened = std::fopen(path.c_str(), "ae");
+  if (!opened) return io_failure(path, errno);
+  handlers.on_answer = [file = std::shared_ptr<std::FILE>{opened, std::fclose}](const http_request& request, int status,
+                                                                                std::chrono::microseconds took) {
+    const nlohmann::json line{{"time_ms", wall_clock_ms()},
+                              {"method", request.method},
+                              {"path", request.path()},
+                              {"status", status},
+                              {"took_us", took.count()}};
+    if (std::fputs((to_line(line) + '\n').c_str(), file.get()) < 0 || std::fflush(file.get()) != 0)
+      std::perror("hanse: cannot write the access log");
+  };
+  return ok();
+}
+
+expected<unit> serve_until_stopped(command_context& c, const http_options& o, const http_settings& address,
                                    route_settings settings) {
   const auto directory =
       o.directory.empty() ? default_node_directory().parent_path() / "hanse-http" : fs::path{o.directory};
@@ -117,7 +136,9 @@ expected<unit> serve_until_stopped(command_context& c, const http_options& o, co
   stop_signals signals;
   node_link node{client_socket_of(c), o.name, secret};
   HANSE_TRY(const auto caller, await_engine(node));
-  HANSE_TRY(const auto server, listen_for_http(address.host, address.port, make_routes(node, std::move(settings))));
+  auto handlers = make_routes(node, std::move(settings));
+  if (!o.access_log.empty()) HANSE_CHECK(add_access_log(handlers, o.access_log));
+  HANSE_TRY(const auto server, listen_for_http(address, std::move(handlers)));
   if (!address.host.starts_with("127.") && address.host != "::1" && address.host != "localhost")
     c.err << "hanse: warning: the token and all calls cross the network unencrypted; put a proxy with TLS in front\n";
   const auto url = "http://" + o.listen.substr(0, o.listen.rfind(':') + 1) + std::to_string(server->port);
@@ -169,6 +190,7 @@ void add_http_command(CLI::App& program, command_context& context) {
       ->capture_default_str();
   http.add_option("--directory", o.directory, "Where the token is kept; by default ~/.config/hanse-http")
       ->type_name("DIR");
+  http.add_option("--access-log", o.access_log, "Append a line of JSON for each request")->type_name("FILE");
   http.add_option("--timeout", o.timeout_s, "How many seconds a call waits for its answer")
       ->check(CLI::Range(1, 3600))
       ->capture_default_str();

@@ -12,6 +12,7 @@
 #include "hanse/text/json/json_document.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <strings.h>
 
 namespace hanse::app::ingress {
@@ -21,24 +22,15 @@ using nlohmann::json;
 
 constexpr std::size_t request_levels_max = 100; ///< of lists and objects in a body
 
-/// Returns the decoded segments of a target's path, or nothing if one of them is not text.
-std::optional<std::vector<std::string>> segments_of(std::string_view target) {
+/// Returns the decoded segments of a path, or nothing if one of them is not text.
+std::optional<std::vector<std::string>> segments_of(std::string_view path) {
+  if (!path.starts_with('/')) return std::nullopt;
   std::vector<std::string> segments;
-  target = target.substr(0, target.find('?'));
-  if (!target.starts_with('/')) return std::nullopt;
-  for (std::size_t i = 0; i < target.size(); ++i) {
-    if (target[i] == '/') {
-      segments.emplace_back();
-    } else if (target[i] != '%') {
-      segments.back() += target[i];
-    } else {
-      const auto byte = from_hex(target.substr(i + 1, 2));
-      if (!byte || byte->size() != 1) return std::nullopt;
-      segments.back() += as_text(*byte);
-      i += 2;
-    }
+  for (const auto segment : path.substr(1) | std::views::split('/')) {
+    auto decoded = percent_decoded(std::string_view{segment});
+    if (!decoded || !is_utf8(*decoded)) return std::nullopt;
+    segments.push_back(*std::move(decoded));
   }
-  if (!std::ranges::all_of(segments, is_utf8)) return std::nullopt;
   return segments;
 }
 
@@ -54,7 +46,7 @@ expected<std::uint64_t> idempotency_key_in(std::string_view header) {
 
 http_response only_with(const char* method) {
   auto made = refusal(405, {errc::bad_value, std::string{"this path takes only "} + method});
-  made.headers.emplace_back("Allow", method);
+  made.headers.add("Allow", method);
   return made;
 }
 
@@ -80,27 +72,28 @@ public:
 
   std::optional<http_response> screen(const http_request& request) const {
     constexpr std::string_view scheme = "Bearer ";
-    const auto given = request.header("Authorization").value_or("");
-    if (::strncasecmp(given.c_str(), scheme.data(), scheme.size()) == 0 &&
-        equal_constant_time(as_byte_view(given).subspan(scheme.size()), as_byte_view(settings_.token)))
+    const auto given = request.headers.find("Authorization").value_or("");
+    const auto token = given.substr(std::min(given.find_first_not_of(' ', scheme.size()), given.size()));
+    if (request.path() == "/healthz" || (::strncasecmp(given.c_str(), scheme.data(), scheme.size()) == 0 &&
+                                         equal_constant_time(as_byte_view(token), as_byte_view(settings_.token))))
       return std::nullopt;
     auto made = refusal(401, {errc::permission_denied, "send the header \"Authorization: Bearer TOKEN\", with the "
                                                        "token from the file that `hanse http` has printed"});
-    made.headers.emplace_back("WWW-Authenticate", "Bearer");
+    made.headers.add("WWW-Authenticate", "Bearer");
     return made;
   }
 
   http_response serve(const http_request& request) {
-    const auto segments = segments_of(request.target);
+    const auto segments = segments_of(request.path());
     if (!segments) return refusal(400, {errc::bad_value, "the path is not percent-encoded UTF-8"});
     const auto& path = *segments;
     const bool is_get = request.method == "GET";
+    if (path.size() == 1 && path[0] == "healthz") return is_get ? health() : only_with("GET");
     if (path.size() == 1 && path[0] == "openapi.json")
       return is_get ? http_response{200, to_line(openapi_document(services_, settings_.topics), 1)} : only_with("GET");
     for (const auto& topic : settings_.topics)
       if (path.size() == 2 && path[0] == "topics" && path[1] == topic.path)
-        return is_get ? stream_topic(node_, topic.target, request.header("Last-Event-ID").value_or(""))
-                      : only_with("GET");
+        return is_get ? stream_topic(node_, topic.target, request) : only_with("GET");
     for (auto& s : services_)
       if ((path.size() == 2 || path.size() == 3) && path[0] == s.name.path)
         return request.method == "POST" ? serve_call(s, path, request) : only_with("POST");
@@ -108,6 +101,11 @@ public:
   }
 
 private:
+  /// It needs no token, so it tells no details.
+  http_response health() {
+    return node_.caller() ? http_response{200, "{}"} : refusal(503, {errc::unreachable, "the node does not answer"});
+  }
+
   http_response serve_call(service& s, const std::vector<std::string>& path, const http_request& request) {
     const auto began = steady_now();
     const auto wanted = read_call(s, path, request);
@@ -130,13 +128,14 @@ private:
       if (!parsed) return error{parsed.code(), "the body: " + parsed.error().detail};
       made.arguments = *std::move(parsed);
     }
-    if (const auto key = request.header("Idempotency-Key")) {
+    if (const auto key = request.headers.find("Idempotency-Key")) {
       if (!s.name.protocol.empty())
         return error{errc::constraint, "an Idempotency-Key is for one engine, and a repeated call to a domain could "
                                        "reach another member; call an engine, or leave the key out"};
       HANSE_TRY(made.idempotency_key, idempotency_key_in(*key));
     }
-    if (auto parent = request.header("traceparent"); parent && parse_traceparent(*parent)) // W3C says to ignore others
+    if (auto parent = request.headers.find("traceparent");
+        parent && parse_traceparent(*parent)) // W3C says to ignore others
       made.traceparent = *std::move(parent);
     return made;
   }
@@ -182,8 +181,7 @@ private:
 
 http_handlers make_routes(node_link& node, route_settings settings) {
   const auto made = std::make_shared<routes>(node, std::move(settings));
-  return {[made](const http_request& request) { return made->screen(request); },
-          [made](const http_request& request) { return made->serve(request); }};
+  return {.serve = std::bind_front(&routes::serve, made), .screen = std::bind_front(&routes::screen, made)};
 }
 
 } // namespace hanse::app::ingress

@@ -1,7 +1,5 @@
 #include "hanse/cli/http/statuses.hpp"
 
-#include <nlohmann/json.hpp>
-
 namespace hanse::app::ingress {
 namespace {
 
@@ -51,18 +49,7 @@ int status_of_failed(errc code) {
   }
 }
 
-http_response error_response(int status, const error& why, const char* outcome) {
-  const nlohmann::json body{{"error", {{"code", to_string(why.code)}, {"detail", why.detail}, {"outcome", outcome}}}};
-  return {status, body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)};
-}
-
 } // namespace
-
-http_response refusal(int status, const error& why) {
-  auto made = error_response(status, why, "unhandled");
-  if (status == 429 || status == 503) made.headers.emplace_back("Retry-After", "1");
-  return made;
-}
 
 http_response response_to(const failure& what) {
   if (what.outcome == outcome::failed) return error_response(status_of_failed(what.why.code), what.why, "failed");

@@ -1,7 +1,7 @@
 // The status and the body that a client gets for an error.
 #pragma once
 
-#include "hanse/cli/http/listener.hpp"
+#include "hanse/node/http/http_server.hpp"
 
 namespace hanse::app::ingress {
 
@@ -15,8 +15,5 @@ struct failure {
 /// Proxies and clients repeat a request after 408, 429, 502, 503, 504 or Retry-After. Only an unhandled call gets
 /// these.
 http_response response_to(const failure& what);
-
-/// Returns the response to a request that has reached no handler.
-http_response refusal(int status, const error& why);
 
 } // namespace hanse::app::ingress

@@ -1,6 +1,6 @@
 #include "hanse/node/life/runtime_health.hpp"
 
-#include "hanse/control/http_server.hpp"
+#include "hanse/node/http/http_server.hpp"
 #include "hanse/node/life/engine_metrics.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -79,48 +79,61 @@ std::string finding_metrics(const std::string& node, const node_findings& findin
   return text;
 }
 
+http_response verdict(const std::string& problem, const char* all_is_well) {
+  return problem.empty() ? http_response{200, all_is_well, "text/plain"}
+                         : http_response{503, problem + '\n', "text/plain"};
+}
+
+struct health_pages {
+  http_response operator()(const http_request& request) const {
+    const auto path = request.method == "GET" ? request.path() : "";
+    if (path == "/metrics") return {200, metrics(), "text/plain; version=0.0.4"};
+    if (path == "/healthz")
+      return verdict(life.has_failed() ? "the node has failed; its log says why" : silence(), "ok\n");
+    if (path == "/readyz") return verdict(why_not_ready(), "ready\n");
+    return {404, "a node answers GET at /metrics, /healthz and /readyz\n", "text/plain"};
+  }
+
+  std::string metrics() const {
+    caf::telemetry::collector::prometheus collector;
+    const auto text = collector.collect_from(system.metrics());
+    const auto found = life.is_ready() ? finding_metrics(name, findings.get(scrape_wait)) +
+                                             engine_metrics(name, findings.figures(scrape_wait))
+                                       : "";
+    return with_valid_names({text.begin(), text.end()}) + process_metrics() + info_metric(name, self) + found;
+  }
+
+  std::string silence() const { return life.is_ready() && !findings.is_answering() ? "the node does not answer" : ""; }
+
+  std::string why_not_ready() const {
+    if (const auto why = mirror.why_commits_wait(); !why.empty()) return "commits wait for the mirror: " + why;
+    if (!life.is_ready()) return "the node is starting or stopping";
+    if (auto why = silence(); !why.empty()) return why;
+    for (const auto& f : findings.get(readiness_wait))
+      if (f.gauges && f.gauges->contains(absent_program_gauge)) return f.says;
+    return {};
+  }
+
+  std::string name;
+  identity self;
+  caf::actor_system& system;
+  const node_life& life;
+  recent_findings& findings;
+  const mirror_status& mirror;
+};
+
 } // namespace
 
 expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::actor_system& system,
                                              const node_life& life, recent_findings& findings,
                                              const mirror_status& mirror, const identity& self) {
-  auto server = std::make_shared<http_server>(4);
-  auto& http = server->http;
-  http.set_keep_alive_max_count(1); // an idle connection would keep its worker from the next health check
-  http.Get("/metrics", [&, info = info_metric(config.name, self)](const httplib::Request&, httplib::Response& res) {
-    caf::telemetry::collector::prometheus collector;
-    const auto text = collector.collect_from(system.metrics());
-    const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait)) +
-                                             engine_metrics(config.name, findings.figures(scrape_wait))
-                                       : "";
-    res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics() + info + found,
-                    "text/plain; version=0.0.4");
-  });
-  const auto reply = [](httplib::Response& res, const char* problem, const char* all_is_well) {
-    res.status = problem ? 503 : 200;
-    res.set_content(problem ? problem : all_is_well, "text/plain");
-  };
-  const auto silence = [&life, &findings] {
-    return life.is_ready() && !findings.is_answering() ? "the node does not answer\n" : nullptr;
-  };
-  http.Get("/healthz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
-    reply(res, life.has_failed() ? "the node has failed; its log says why\n" : silence(), "ok\n");
-  });
-  http.Get("/readyz", [&life, &mirror, &findings, reply, silence](const httplib::Request&, httplib::Response& res) {
-    if (const auto why = mirror.why_commits_wait(); !why.empty())
-      return reply(res, ("commits wait for the mirror: " + why + '\n').c_str(), "");
-    if (const auto* problem = life.is_ready() ? silence() : "the node is starting or stopping\n")
-      return reply(res, problem, "");
-    const auto found = findings.get(readiness_wait);
-    const auto gone =
-        std::ranges::find_if(found, [](const auto& f) { return f.gauges && f.gauges->contains(absent_program_gauge); });
-    reply(res, gone == found.end() ? nullptr : (gone->says + '\n').c_str(), "ready\n");
-  });
-  if (const auto port =
-          server->start(config.metrics.address, config.metrics.port, "choose another one in the configuration");
-      !port)
-    return error{port.code(), "metrics: " + port.error().detail};
-  return std::shared_ptr<void>{std::move(server)};
+  auto server = listen_for_http({.host = config.metrics.address,
+                                 .port = config.metrics.port,
+                                 .advice = "choose another one in the configuration",
+                                 .keeps_connections = false}, // idle ones would take the places of health checks
+                                {health_pages{config.name, self, system, life, findings, mirror}});
+  if (!server) return error{server.code(), "metrics: " + server.error().detail};
+  return std::shared_ptr<void>{*std::move(server)};
 }
 
 } // namespace hanse::app

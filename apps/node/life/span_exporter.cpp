@@ -2,39 +2,68 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/control/spans.hpp"
+#include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/commands/trace_steps.hpp"
+#include "hanse/node/http/http_client.hpp"
 #include "hanse/text/json/json_document.hpp"
+#include "hanse/text/text_table.hpp"
 
+#include <charconv>
 #include <condition_variable>
-#include <httplib.h>
+#include <deque>
+#include <format>
 #include <ranges>
 
 namespace hanse::app {
 namespace {
 
 constexpr std::chrono::milliseconds export_every{250}; ///< longer: a busy node forgets steps before they are read
-constexpr std::chrono::seconds collector_timeout{2};   ///< longer: a collector that hangs delays the node's stop
-constexpr std::uint64_t span_quiet_us = 500'000;       ///< after its last step, a span waits so long for further ones
+constexpr std::chrono::seconds collector_timeout{10};  ///< as in the exporters of OpenTelemetry
+constexpr std::chrono::seconds last_timeout{2};        ///< longer: a collector that hangs delays the node's stop
+constexpr std::chrono::milliseconds first_backoff{1000}, backoff_max{30'000};
+constexpr std::size_t quoted_size_max = 300;     ///< of what a collector says
+constexpr std::uint64_t span_quiet_us = 500'000; ///< after its last step, a span waits so long for further ones
 constexpr std::uint64_t span_open_us_max = 3'600'000'000; ///< then a request is exported without its answer
 constexpr std::size_t open_spans_max = 16'384;
 constexpr std::size_t batch_spans_max = 512;
 constexpr std::size_t span_bytes_max = 32 << 20; ///< while the collector is away; beyond that, the oldest spans go
 
+std::size_t start_of_path(const std::string& url) {
+  return std::min(url.size(), url.find('/', url.find("//") + 2));
+}
+
+/// The variable is like "api-key=SECRET,tenant=shop", as in all exporters of OpenTelemetry.
+http_request post_to(const std::string& collector) {
+  http_request request{"POST", collector.substr(start_of_path(collector)), {{{"Content-Type", "application/json"}}}};
+  if (request.target.ends_with('/')) request.target.pop_back();
+  if (!request.target.ends_with("/v1/traces")) request.target += "/v1/traces";
+  const auto* const variable = std::getenv("OTEL_EXPORTER_OTLP_HEADERS");
+  for (const auto entry : std::string_view{variable ? variable : ""} | std::views::split(',')) {
+    std::string name{std::from_range, entry | std::views::take_while([](char c) { return c != '='; })};
+    const auto value = std::string_view{entry}.substr(std::min(name.size() + 1, entry.size()));
+    std::erase(name, ' ');
+    if (!name.empty()) request.headers.add(std::move(name), percent_decoded(value).value_or(std::string{value}));
+  }
+  return request;
+}
+
+/// Returns the collector's words if it has rejected some spans of a request that it has accepted.
+std::string partial_failure_in(const http_response& answer) {
+  const auto body = parse_json(answer.body);
+  const nlohmann::json::json_pointer count{"/partialSuccess/rejectedSpans"};
+  if (!body || !body->contains(count) || body->at(count) == 0 || body->at(count) == "0") return {};
+  return to_line(body->at("partialSuccess"));
+}
+
 class span_exporter {
 public:
   span_exporter(const node_parts& node, const std::string& collector)
       : node_(node), services_(node.node->services()), collector_(collector),
-        client_(collector.substr(0, start_of_path(collector))) {
-    client_.set_connection_timeout(collector_timeout);
-    client_.set_read_timeout(collector_timeout);
-    client_.set_write_timeout(collector_timeout);
-    client_.set_keep_alive(true);
-    client_.set_tcp_nodelay(true);
-    path_ = collector.substr(start_of_path(collector));
-    if (path_.size() <= 1) path_ = "/v1/traces";
-  }
+        client_(collector.substr(0, start_of_path(collector))), request_(post_to(collector)) {}
 
   void run(const std::stop_token& stop) {
+    stop_event stopping;
+    const std::stop_callback interrupt{stop, [&stopping] { stopping.set(); }};
     std::mutex mutex;
     std::unique_lock lock{mutex};
     std::condition_variable_any sleep;
@@ -42,16 +71,15 @@ public:
       is_last = sleep.wait_for(lock, stop, export_every, [&stop] { return stop.stop_requested(); });
       read_steps();
       queue_spans(is_last);
-      send();
+      if (is_last)
+        send(last_timeout, nullptr);
+      else if (steady_now() >= next_attempt_)
+        send(collector_timeout, &stopping);
     }
     if (!unsent_.empty()) warn_of_loss("the node has stopped before the collector took them");
   }
 
 private:
-  static std::size_t start_of_path(const std::string& url) {
-    return std::min(url.size(), url.find('/', url.find("//") + 2));
-  }
-
   void read_steps() {
     const auto expected_number = next_step_;
     auto events = services_.steps_since(next_step_);
@@ -78,20 +106,32 @@ private:
     }
   }
 
-  void send() {
+  void send(std::chrono::seconds timeout, const stop_event* stop) {
     for (; !unsent_.empty(); drop_oldest()) {
-      const auto answer = client_.Post(path_, unsent_.front(), "application/json");
-      const auto status = answer ? answer->status : 0;
-      const auto why = answer ? "it answers with the status " + std::to_string(status)
-                              : "the request fails at: " + httplib::to_string(answer.error());
-      // OTLP allows a repetition only after these.
-      const bool is_away = !answer || status == 429 || status == 502 || status == 503 || status == 504;
-      if (is_away && !std::exchange(is_away_, true))
-        services_.log(log_level::warning, "collector_away", {{"collector", collector_}, {"reason", why}});
-      if (is_away) return;
-      is_away_ = false;
-      if (status / 100 != 2) warn_of_loss(why + "; check traces.collector");
+      request_.body = unsent_.front();
+      const auto answer = client_.send(request_, timeout, stop);
+      if (!answer) return back_off("the request fails: " + answer.error().detail, "");
+      const auto why = std::format("it answers with the status {}", answer->status);
+      constexpr std::array may_be_repeated{408, 429, 502, 503, 504}; // OTLP allows no others
+      if (std::ranges::contains(may_be_repeated, answer->status))
+        return back_off(why, answer->headers.find("Retry-After").value_or(""));
+      backoff_ = {};
+      if (answer->status / 100 != 2)
+        warn_of_loss(why + ": " + printable(answer->body.substr(0, quoted_size_max)) + "; check traces.collector");
+      else if (const auto rejected = partial_failure_in(*answer); !rejected.empty())
+        warn_of_loss("it has rejected some: " + rejected.substr(0, quoted_size_max));
     }
+  }
+
+  /// `retry_after` counts if it is a number of seconds. Chance keeps the nodes of a collector from returning at once.
+  void back_off(const std::string& why, const std::string& retry_after) {
+    if (backoff_.count() == 0)
+      services_.log(log_level::warning, "collector_away", {{"collector", collector_}, {"reason", why}});
+    backoff_ = std::clamp(2 * backoff_, first_backoff, backoff_max);
+    const auto drawn = backoff_ * static_cast<int>(50 + system_random{}.next_u64() % 50) / 100;
+    std::uint32_t wanted_s = 0;
+    std::from_chars(retry_after.data(), retry_after.data() + retry_after.size(), wanted_s);
+    next_attempt_ = steady_now() + std::max<std::chrono::milliseconds>(drawn, std::chrono::seconds{wanted_s});
   }
 
   void drop_oldest() {
@@ -106,13 +146,14 @@ private:
   const node_parts& node_;
   node_services& services_;
   const std::string collector_;
-  httplib::Client client_;
-  std::string path_;
+  http_client client_;
+  http_request request_;
   std::uint64_t next_step_ = 0;
   span_table spans_;
   std::deque<std::string> unsent_;
   std::size_t unsent_bytes_ = 0;
-  bool is_away_ = false;
+  std::chrono::milliseconds backoff_{}; ///< 0 while the collector answers
+  steady_time next_attempt_;
 };
 
 } // namespace
@@ -121,7 +162,7 @@ std::jthread export_spans(const node_parts& node, const std::string& collector) 
   return std::jthread{[&node, collector](const std::stop_token& stop) {
     try {
       span_exporter{node, collector}.run(stop);
-    } catch (const std::exception& e) { // the library throws if it was built without TLS
+    } catch (const std::exception& e) { // such as for a header that is too long
       node.node->services().note_trouble("spans_not_sent", "",
                                          {errc::bad_config, std::string{e.what()} + "; check traces.collector"});
     }

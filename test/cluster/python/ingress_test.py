@@ -172,6 +172,47 @@ class Http(NodeTest):
         self.assertEqual(await self.post(*call, Idempotency_Key="order-1"), (200, 1))
         self.assertEqual(await self.post(*call, Idempotency_Key="order-2"), (200, 2))
 
+    async def test_an_idempotency_key_is_read_as_it_was_sent(self):
+        call = "/lots/add", {"number": "7", "lot": {"product": "cake"}}
+        self.assertEqual(await self.refusal(*call, Idempotency_Key=""), (400, "bad_value", "unhandled"))
+        self.assertEqual(await self.post(*call, Idempotency_Key="order-A"), (200, 1))
+        self.assertEqual(await self.post(*call, Idempotency_Key="order-%41"), (200, 2))
+
+    async def test_a_body_counts_only_if_a_proxy_would_see_the_same_end(self):
+        def status(rest, target="/lots/numbers"):
+            with socket.create_connection(("127.0.0.1", self.port), 60) as client:
+                client.sendall(f"POST {target} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer  {self.token}\r\n{rest}".encode())
+                client.shutdown(socket.SHUT_WR)
+                return int(client.recv(100).split()[1])
+
+        for rest in ("Content-Length : 3\r\n\r\n[2]", "Content-Length: 3\n\r\n[2]", "Content-Length: %33\r\n\r\n[2]",
+                     "Content-Length: 3\r\nContent-Length: 4\r\n\r\n[2] ", "Transfer-Encoding: chunked\r\n\r\n3\r\n[2]",
+                     "Transfer-Encoding: gzip\r\n\r\n[2]", "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n[2]\r\n0\r\n\r\n"):
+            self.assertEqual(await asyncio.to_thread(status, rest), 400, rest)
+        chunked = "Transfer-Encoding: Chunked\r\n\r\n3\r\n[2]\r\n0\r\nTrailing: 1\r\n\r\n"
+        self.assertEqual(await asyncio.to_thread(status, chunked, "http://a/lots/numbers?b?c"), 200)
+
+    async def test_the_health_needs_no_token_and_the_access_log_has_no_query(self):
+        self.stop(self.server)
+        await self.serve("--access-log", self.folder / "access.log")
+        health = await asyncio.to_thread(self.open, "HEAD", "/healthz?token=secret", Authorization="")
+        self.assertEqual((health.status, "Date" in health.headers), (200, True))
+        self.assertRegex((self.folder / "access.log").read_text(), r'^[^?]*"path":"/healthz","status":200[^?]*$')
+
+    async def test_a_stream_can_begin_with_a_history(self):
+        for product in "cake", "pie":
+            await self.recalls.publish("recall", Lot(product))
+        stream = await asyncio.to_thread(self.open, "GET", "/topics/recalls?history=1")
+        self.assertIn(b"pie", await asyncio.to_thread(next, (line for line in stream if b"values" in line)))
+
+    async def test_an_event_source_is_told_to_try_again_while_the_node_is_away(self):
+        await self.shell("node", "stop")
+        self.assertEqual((await asyncio.to_thread(self.open, "GET", "/healthz")).status, 503)
+        self.assertEqual((await asyncio.to_thread(self.open, "GET", "/topics/recalls")).status, 503)
+        stream = await asyncio.to_thread(self.open, "GET", "/topics/recalls", Accept="text/event-stream")
+        self.assertEqual(stream.status, 200)
+        self.assertRegex(stream.read(), b"^retry: 1000\nevent: end\n")
+
     async def test_an_engine_that_is_upgraded_has_its_new_handler_at_once(self):
         class Newer(Lots):
             def version(self, caller) -> int:
@@ -190,7 +231,7 @@ class Http(NodeTest):
 
     async def test_a_request_above_the_limit_is_refused_before_its_body_has_come(self):
         with socket.create_connection(("127.0.0.1", self.port), 5) as client:
-            client.sendall(f"POST /lots/add HTTP/1.1\r\nAuthorization: Bearer {self.token}\r\nContent-Length: {5 << 20}\r\n\r\n".encode())
+            client.sendall(f"POST /lots/add HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {self.token}\r\nContent-Length: {5 << 20}\r\n\r\n".encode())
             self.assertTrue(client.recv(100).startswith(b"HTTP/1.1 413"))
 
     async def test_a_call_joins_the_trace_of_its_client_and_an_invalid_one_is_ignored(self):

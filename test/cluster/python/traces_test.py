@@ -6,7 +6,8 @@ import json
 import re
 import subprocess
 import threading
-import unittest
+import time
+import unittest.mock
 import unittest.mock
 
 import hanse
@@ -65,6 +66,16 @@ class TraceTest(NodeTest):
         table = await self.trace(trace)
         self.assertRegex(table, r"\n[^\n]* b +send +request +front +sums +c\n")
         self.assertNotIn("hk1", table)
+
+    async def test_no_argument_becomes_the_name_of_a_span(self):
+        class Gate:
+            def __call__(self, caller, token):
+                return True
+
+        gate = await self.nodes["b"].engine("gate/1.0", name="gate")(Gate)
+        exported = await self.trace(await self.send(gate.identity, "gate/1.0", "tok_9f8e7d6c5b4a"), "--otlp")
+        self.assertIn('"name":"gate/1.0"', exported)
+        self.assertNotIn("tok_", exported)
 
     async def test_a_script_can_end_its_trace_at_the_first_receiver(self):
         front = await self.spawn("front", "caller", "b")
@@ -186,6 +197,7 @@ class Collector(http.server.ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), CollectorRequest)
         self.status, self.spans = 200, []
+        self.answer, self.delay, self.retry_after, self.requests = b"", 0, "", []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -194,9 +206,14 @@ class CollectorRequest(http.server.BaseHTTPRequestHandler):
         body, status = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.server.status
         if status == 200 and self.path == "/v1/traces":
             self.server.spans += [span for resource in body["resourceSpans"] for span in resource["scopeSpans"][0]["spans"]]
+        self.server.requests.append((time.monotonic(), self.headers))
+        time.sleep(self.server.delay)
         self.send_response(status)
-        self.send_header("Content-Length", "0")
+        self.send_header("Content-Length", str(len(self.server.answer)))
+        self.send_header("Retry-After", self.server.retry_after)
         self.end_headers()
+        if self.server.answer:
+            self.wfile.write(self.server.answer)
 
     def log_message(self, *_):
         pass
@@ -207,6 +224,7 @@ class CollectorTest(NodeTest):
         await super().asyncSetUp()
         self.collector = self.enterContext(Collector())
         self.addCleanup(self.collector.shutdown)
+        self.enterContext(unittest.mock.patch.dict("os.environ", OTEL_EXPORTER_OTLP_HEADERS="api-key=a%20b, tenant=shop"))
         traces = {"collector": f"http://127.0.0.1:{self.collector.server_port}"}
         self.a, self.b = await self.start("a", traces=traces), await self.start("b", traces=traces)
         await self.meet(self.a, self.b)
@@ -244,6 +262,26 @@ class CollectorTest(NodeTest):
         await wait_for(lambda: "collector_away" in self.log())
         self.collector.status = 200
         await wait_for(lambda: len(self.collector.spans) == 2)
+
+    async def test_a_slow_collector_gets_each_span_once_and_the_headers_of_the_environment(self):
+        self.collector.delay = 3
+        await self.call(0)
+        await wait_for(lambda: len(self.collector.spans) == 2)
+        await self.call(0)
+        await wait_for(lambda: len(self.collector.spans) == 4)
+        self.assertEqual(len({span["spanId"] for span in self.collector.spans}), 4)
+        self.assertEqual([self.collector.requests[0][1][name] for name in ("api-key", "tenant")], ["a b", "shop"])
+
+    async def test_each_node_waits_as_long_as_the_collector_asks(self):
+        self.collector.status, self.collector.retry_after = 429, "3"
+        await self.call(0)
+        await wait_for(lambda: len(self.collector.requests) > 2)
+        self.assertGreaterEqual(self.collector.requests[2][0] - self.collector.requests[0][0], 3)
+
+    async def test_spans_that_the_collector_rejects_in_part_are_logged(self):
+        self.collector.answer = b'{"partialSuccess": {"rejectedSpans": "1", "errorMessage": "too old"}}'
+        await self.call(0)
+        await wait_for(lambda: "too old" in self.log())
 
     async def test_spans_that_the_collector_refuses_are_logged(self):
         self.collector.status = 404
