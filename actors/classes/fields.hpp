@@ -188,7 +188,11 @@ bool inspect(Inspector& f, T& x) {
   const auto set_number = [&](std::underlying_type_t<T> number) {
     x = static_cast<T>(number);
     if constexpr (std::is_same_v<Inspector, deserializer>)
-      if (asks_for_shape(f)) return true; // it offers any number
+      if (asks_for_shape(f)) { // it offers any number
+        for (const auto value : all.values)
+          note_choice(f, name_at(all.names, place_of(value)), static_cast<std::int64_t>(value));
+        return true;
+      }
     return place_of(x) < all.values.size();
   };
   if (f.has_human_readable_format())

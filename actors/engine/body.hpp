@@ -86,6 +86,9 @@ msgpack_reader* reader_of(caf::deserializer& f) noexcept;
 bool note_shape(caf::deserializer& f, std::string_view kind);
 bool asks_for_shape(const caf::deserializer& f) noexcept;
 
+/// The last value that `f`, which asks for a shape, has offered is an enum with this member.
+void note_choice(caf::deserializer& f, std::string_view name, std::int64_t number);
+
 expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::serializer&)>& write,
                            bytes buffer = {});
 expected<unit> read_body(byte_view body, std::size_t arguments,

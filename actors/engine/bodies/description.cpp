@@ -9,8 +9,11 @@
 
 #include <algorithm>
 #include <cmath>
+#include <format>
 #include <list>
 #include <nlohmann/json.hpp>
+#include <ranges>
+#include <set>
 
 // The node can discover the fallback of a number, a boolean, a text, an empty container, and a struct of these types.
 // For a struct inside a container or an optional, it discovers a fallback only if that equals the initial value of the
@@ -31,6 +34,7 @@ struct type_shape {
   std::string_view name;         ///< of a struct
   std::string_view label;        ///< of the field or the alternative that has this shape
   std::list<type_shape> parts;
+  std::set<std::string> choices; ///< the members of an enum
   bool is_optional = false;
   bool is_complete = false; ///< a struct whose last field was seen
   bool is_repeated = false; ///< a struct inside of itself
@@ -78,6 +82,8 @@ public:
     next().kind = kind;
     return true;
   }
+
+  void note_choice(std::string choice) { last_value_->choices.insert(std::move(choice)); }
 
   bool fetch_next_object_type(caf::type_id_t&) override { return false; }
   bool begin_object(caf::type_id_t type, string_view_type name) override {
@@ -360,13 +366,26 @@ nlohmann::json json_of_shape(const type_shape& s) {
   return kind == "map" || kind == "tuple" || kind == "variant" ? json{{kind, parts}} : json(kind);
 }
 
+/// Adds the members of each enum, by its JSON pointer. `place` is that of `s`, as `json_of_shape` writes it.
+void add_choices(nlohmann::json& choices, const type_shape& s, const std::string& place) {
+  if (!s.choices.empty()) choices[place] = s.choices;
+  if (s.is_repeated) return;
+  for (const auto& [i, part] : std::views::enumerate(s.parts))
+    add_choices(choices, part,
+                s.kind == "struct"    ? std::format("{}/fields/{}/type", place, i)
+                : s.kind == "variant" ? std::format("{}/variant/{}", place, part.label)
+                : s.kind == "list"    ? place + "/list"
+                                      : std::format("{}/{}/{}", place, s.kind, i));
+}
+
 /// A list of arguments or results.
 struct described_list {
-  described_list(caf::type_id_list types, shape_options options) {
+  described_list(caf::type_id_list types, shape_options options, std::string_view place = {}) {
     for (const auto type : types) {
       const auto s = shape_of(type, options);
       const std::string atom{internal::short_name(s.name)};
       text += (text.empty() ? "" : ", ") + (is_atom_shape(s) ? '"' + atom + '"' : text_of_shape(s));
+      add_choices(choices, s, std::format("{}/{}", place, shapes.size()));
       shapes.push_back(is_atom_shape(s) ? nlohmann::json{{"atom", atom}} : json_of_shape(s));
     }
     text = '(' + text + ')';
@@ -374,6 +393,7 @@ struct described_list {
 
   std::string text;
   nlohmann::json shapes = nlohmann::json::array();
+  nlohmann::json choices = nlohmann::json::object();
 };
 
 } // namespace
@@ -384,6 +404,10 @@ bool internal::asks_for_shape(const caf::deserializer& f) noexcept {
 
 bool internal::note_shape(caf::deserializer& f, std::string_view kind) {
   return asks_for_shape(f) && static_cast<shape_reader&>(f).single(kind);
+}
+
+void internal::note_choice(caf::deserializer& f, std::string_view name, std::int64_t number) {
+  static_cast<shape_reader&>(f).note_choice(std::format("{} ({})", name, number));
 }
 
 bool internal::asks_for_description(byte_view body) {
@@ -402,7 +426,8 @@ std::string internal::describe_handlers(std::span<const handler_types> handlers,
                                         const std::function<bool(const handler_types&)>& has_rule) {
   auto list = nlohmann::json::array();
   for (const auto& h : handlers) {
-    const described_list arguments{h.arguments, {system, true}}, results{h.results, {system, true}};
+    described_list arguments{h.arguments, {system, true}, "/arguments"};
+    const described_list results{h.results, {system, true}, "/results"};
     const auto name = names_of(h.arguments, ",");
     list.push_back({{"name", name},
                     {"key", loosened(name)},
@@ -411,6 +436,8 @@ std::string internal::describe_handlers(std::span<const handler_types> handlers,
                     {"results", results.shapes}});
     for (std::size_t i = 0; !name_at(h.parameters, i).empty(); ++i)
       list.back()["parameters"].push_back(name_at(h.parameters, i));
+    arguments.choices.update(results.choices);
+    if (!arguments.choices.empty()) list.back()["choices"] = arguments.choices;
     if (has_rule && has_rule(h)) list.back()["has_rule"] = true;
   }
   return nlohmann::json{{"handlers", list}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

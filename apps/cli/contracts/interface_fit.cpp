@@ -57,6 +57,8 @@ public:
       }
       list(place + ", argument", h.at("arguments"), same->at("arguments"));
       list(place + ", result", h.at("results"), same->at("results"));
+      parameters(place, h.value("parameters", json::array()), same->value("parameters", json::array()));
+      if (!is_ported_ && h.contains("choices") && same->contains("choices")) choices(place, h, same->at("choices"));
     }
     if (after.size() > before.size()) has_grown_ = true;
     if (std::exchange(has_grown_, false) && is->minor <= was->minor)
@@ -79,6 +81,28 @@ private:
              other.at("arguments")[0] == arguments[0];
     });
     return found == handlers.end() ? nullptr : &*found;
+  }
+
+  /// Calls pass their arguments by position, so a name at another place gets another argument.
+  void parameters(const std::string& place, const json& older, const json& newer) {
+    for (std::size_t i = 0; i < std::min(older.size(), newer.size()); ++i)
+      if (older.at(i) != newer.at(i) && std::count(newer.begin(), newer.end(), older.at(i)) != 0)
+        return add(place, "the parameter " + older.at(i).dump() + " has moved; parameters keep their places");
+  }
+
+  /// `newer` has the values of enums, by their places in the description of a handler.
+  void choices(const std::string& place, const json& handler, const json& newer) {
+    const auto& older = handler.at("choices");
+    for (const auto& [pointer, now] : newer.items()) {
+      const auto before = older.value(pointer, json::array());
+      for (const auto& value : before)
+        if (std::count(now.begin(), now.end(), value) == 0)
+          add(place, "the value " + value.get<std::string>() + " is gone at " + pointer);
+      if (older.contains(pointer) && now.size() > before.size()) has_grown_ = true;
+      if (!older.contains(pointer) && pointer.starts_with("/arguments") &&
+          handler.contains(json::json_pointer{pointer}))
+        add(place, "only some values are left at " + pointer);
+    }
   }
 
   /// Stored timers and conversations name these handlers. No caller does, so they may grow in any version.

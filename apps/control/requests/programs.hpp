@@ -147,7 +147,7 @@ struct call_for_program {
   given_body arguments = {};
   caller_deadline deadline = {};
   std::optional<std::string> traceparent = {};
-  std::optional<bool> mark = {};
+  std::optional<bool> mark = {}, by_operator = {};
   std::optional<sender_origin> origin = {};
 
   void fields(field_list& f) {
@@ -158,6 +158,7 @@ struct call_for_program {
     deadline.fields(f);
     f("traceparent", traceparent);
     f("mark", mark, "the program may report `started` for this call");
+    f("by_operator", by_operator, "the node itself calls");
     f("origin", origin, "missing if it is that of the call before");
   }
 };

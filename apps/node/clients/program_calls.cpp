@@ -98,6 +98,7 @@ std::vector<call_for_program> program_calls::next_line() {
     item.origin = program_.origins->news_of(m.source, in.peer);
     if (id != 0) item.id = last_written_ = id;
     if (is_marked) item.mark = true;
+    if (m.source == host_.id()) item.by_operator = true;
     if (id == 0) ++program_.one_way_calls;
     if (id == 0 && in.room) in.credit = make_credit([credit = in.credit, kept = in.room](std::uint32_t) {});
     if (id == 0 && program_.reports_begun) program_.unbegun.push_back(std::move(in.credit));

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from . import kinds
@@ -11,12 +11,13 @@ from .declared import ObjectKey, Signature
 from .structs import Described
 
 
-def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signature]) -> str:
+def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signature], with_rules: Collection[str]) -> str:
     """Returns the answer to the request "?". `of_objects` has the methods that declare an object, if an operator asks."""
     continuations = [_describe(name, signature) for name, signature in of_objects.items() if name.startswith("_")]
     states = [{"name": name, "type": key.state.shape(())} for name, signature in of_objects.items()
               if isinstance(key := signature.arguments[0], ObjectKey)]
-    return json.dumps({"handlers": [_describe(name, signature) for name, signature in handlers.items()],
+    ruled = {name: {"has_rule": True} for name in with_rules}
+    return json.dumps({"handlers": [_describe(name, signature) | ruled.get(name, {}) for name, signature in handlers.items()],
                        **({"continuations": continuations} if continuations else {}), **({"states": states} if states else {})})
 
 
@@ -27,6 +28,7 @@ def _describe(name: str, signature: Signature) -> Described:
     described: Described = {"name": name, "key": name, "arguments": arguments, "results": results}
     texts = [_text_of(shape) + "?" * (position >= len(arguments) - signature.defaults) for position, shape in enumerate(arguments)]
     described["parameters"] = signature.names
+    described["choices"] = dict(_choices_in({"arguments": arguments, "results": results}, ""))
     first = len(arguments) - len(signature.arguments)
     for key, declared, start in ("nullable_arguments", signature.arguments, first), ("nullable_results", _results_of(signature.result), 0):
         if positions := [position for position, kind in enumerate(declared, start) if kind.admits_none]:
@@ -39,6 +41,15 @@ def _describe(name: str, signature: Signature) -> Described:
         described["rest"] = signature.rest.shape(())
         texts.append(_text_of(described["rest"]) + "...")
     return described | {"text": f"({', '.join(texts)}) -> {_text_of({'tuple': results})}"}
+
+
+def _choices_in(shape: Any, pointer: str) -> Iterator[tuple[str, list[str]]]:
+    """Yields the place of each enum and each `Literal` as a JSON pointer, with its values."""
+    if isinstance(shape, kinds.ChoiceShape):
+        yield pointer, shape.choices
+    elif isinstance(shape, (dict, list)):
+        for key, part in shape.items() if isinstance(shape, dict) else enumerate(shape):
+            yield from _choices_in(part, f"{pointer}/{key}")
 
 
 def _results_of(result: kinds.Kind) -> list[kinds.Kind]:

@@ -72,16 +72,17 @@ class Handlers:
         return [name for name, handler in self._by_name.items() if handler.awaits]
 
     def answer(self, message: Line, with_rules: Collection[str]) -> Any:
-        """Like `run`, but answers the request for the engine's description itself. That leaves out the handlers `with_rules`,
-        because only the node knows whether they are open to the caller."""
+        """Like `run`, but answers the request for the engine's description itself. Only an operator sees the handlers
+        `with_rules`, because only the node knows whether they are open to the caller."""
         if not message.get("protocol", "").startswith(_DESCRIPTION_PREFIX):
             return self.run(message)
         if message.get("by_operator") and len(request := unpack_checked(message["msgpack"])) >= 3:
             for key, state in zip(request[1::2], request[2::2]):
                 self.check_state(key, state)
             return len(request) // 2
-        return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
-                        self.of_objects() if message.get("by_operator") else {})
+        by_operator = message.get("by_operator")
+        return describe({name: handler.signature for name, handler in self._by_name.items() if by_operator or name not in with_rules},
+                        self.of_objects() if by_operator else {}, with_rules)
 
     def are_named_by(self, message: Line) -> bool:
         """Returns whether a message begins with the name of a handler. The rest of its body need not be readable."""

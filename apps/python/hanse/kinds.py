@@ -179,6 +179,12 @@ class Remade(Kind):
         return self.plain if any((type(member), getattr(member, "make", None)) == plain for member in members) else self
 
 
+class ChoiceShape(str):
+    """The type of an enum's values. Its choices go elsewhere in a description, because readers expect a text here."""
+
+    choices: list[str]
+
+
 class Choice(Kind):
     """An enum or a `Literal`. A value that is none of `choices` is left to `otherwise`."""
 
@@ -201,7 +207,9 @@ class Choice(Kind):
     def shape(self, around: tuple[type, ...]) -> Shape:
         values = [choice.value if isinstance(choice, enum.Enum) else choice for choice in self._choices.values()]
         names = {SINGLE_VALUES.get(type(value), ANY).name for value in values}
-        return names.pop() if len(names) == 1 else "any"
+        shape = ChoiceShape(names.pop() if len(names) == 1 else "any")
+        shape.choices = [repr(value) for value in values]
+        return shape
 
     def literal_texts(self) -> list[str]:
         """Returns the choices of a `Literal` of texts, by which a union tells its classes apart."""

@@ -182,6 +182,12 @@ engine: lots_api.LotsHandlers = Wrong()
         api = await self.module_of("orders", "orders_api")
         self.assertEqual(await api.OrdersClient(self.a.remote("orders")).echo(api.Lease(3)), [(api.Lease(3), None)])
 
+    async def test_an_enum_of_cpp_may_not_lose_a_member(self):
+        described = await self.shell("--json", "engine", "describe", "shelf")
+        self.assertEqual(described.count('"fine (1)"'), 3)
+        (self.folder / "older.json").write_text(described.replace('"fine (1)"', '"fine (1)", "rare (2)"'))
+        self.assertIn("rare (2) is gone", await self.shell("engine", "fits", self.folder / "older.json", "shelf", fails=True))
+
     async def test_text_of_a_description_never_becomes_code(self):
         evil = 'x"\nimport os; os._exit(3) # */ #error'
         struct = {"struct": evil, "fields": [{"name": evil, "type": "text", "optional": True, "fallback": evil}]}

@@ -487,7 +487,7 @@ class Descriptions(NodeTest):
         await super().asyncSetUp()
         self.node = await self.start()
 
-    async def test_engines_describe_the_handlers_that_have_no_rule(self):
+    async def test_only_the_operator_learns_of_the_handlers_that_have_a_rule(self):
         job = "Job{text: text, priority?: int64, queue?: text, tries?: [int64], owner?: int64}"
         page = "Page{item: int64, more?: [Page{item: int64, more?: [Page]}]}"
         for name, host in (("plain", self.node.engine), ("durable", self.node.durable_engine)):
@@ -495,11 +495,12 @@ class Descriptions(NodeTest):
             self.assertEqual((await self.shell("engine", "describe", name)).splitlines(), [
                 f"{name} speaks desk/1.0", "  (any...) -> (any)", '  ("add", int64, double?) -> (double)',
                 f'  ("book", {job}, Seat{{name: text}}...) -> ({page}, {{text: (bytes | text)}})',
-                "admits added peers (default); secret: its own node"])
+                '  ("secret") -> ()', "admits added peers (default); secret: its own node"])
             remote = self.node.remote(name, timeout=60)
             self.assertIn({"name": "add", "key": "add", "arguments": [{"atom": "add"}, "int64", "double"], "defaults": 1,
-                           "parameters": ["a", "b"], "results": ["double"], "text": '("add", int64, double?) -> (double)'},
+                           "parameters": ["a", "b"], "choices": {}, "results": ["double"], "text": '("add", int64, double?) -> (double)'},
                           json.loads(await remote(handler="?"))["handlers"])
+            self.assertNotIn("secret", await remote(handler="?"))
             self.assertEqual((await remote("?"), await remote()), ("called", "called"))
             self.assertEqual((await remote.book(Job("a"), Seat("1"), Seat("2")))[1], {"1": "a", "2": "a"})
             self.assertEqual([e["protocols"] for e in await self.node.engines() if e["name"] == name], [["desk/1.0"]])
@@ -513,6 +514,21 @@ class Descriptions(NodeTest):
         await self.node.engine("desk/1.1", name="newer")(Newer)
         self.assertIn("can replace", await self.shell("engine", "fits", "older", "older"))
         await self.shell("engine", "fits", "older", "newer", fails=True)
+
+    async def test_the_shell_finds_a_lost_choice_and_moved_parameters_also_behind_a_rule(self):
+        class Older:
+            def pay(self, caller: str, payer: str, payee: str, how: list[Literal["cash", "card"]], note: str) -> None:
+                pass
+
+        class Newer:
+            def pay(self, caller: str, payee: str, payer: str, how: list[Literal["card"]], note: Literal["gift"]) -> None:
+                pass
+
+        await self.node.engine("till/1.0", name="older", handler_callers={"pay": {}})(Older)
+        await self.node.engine("till/1.1", name="newer", handler_callers={"pay": {}})(Newer)
+        said = await self.shell("engine", "fits", "older", "newer", fails=True)
+        for misfit in '"payer" has moved', "'cash' is gone", "only some values are left at /arguments/4":
+            self.assertIn(misfit, said)
 
 
 if __name__ == "__main__":
