@@ -65,6 +65,16 @@ internal::incarnation incarnation_after(const node_advert& last, time_ms copied_
   return next;
 }
 
+/// The port 0 means the port of the last start if that is free, because other nodes remember it.
+expected<std::string> listen_as_before(const internal::node_transports& transports, const node_core& core,
+                                       const std::string& address, const node_advert& last) {
+  if (address.ends_with(":0"))
+    for (const auto& earlier : last.addresses)
+      if (earlier.address.starts_with(address.substr(0, address.size() - 1)))
+        if (auto again = transports.listen(core, earlier.address)) return again;
+  return transports.listen(core, address);
+}
+
 /// CAF's deterministic fixtures have a clock of their own, and run actors only when their test says so.
 bool runs_by_itself(caf::actor_system& system) {
   const auto before = caf::actor_clock::clock_type::now();
@@ -430,7 +440,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     if (is_all && options.advertise.empty() && options.lan.empty())
       return error{errc::bad_config, address + " listens on all addresses, which nobody can dial; say in \"advertise\" "
                                                "which address others use"};
-    HANSE_TRY(listening.emplace_back(), transports.listen(*core, address));
+    HANSE_TRY(listening.emplace_back(), listen_as_before(transports, *core, address, last));
     if (!is_all) advert.addresses.push_back({listening.back(), 1});
   }
   if (!options.advertise.empty()) {

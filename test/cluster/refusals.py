@@ -2,6 +2,7 @@
 """A node that refuses another for its trust says so, and a get ends when all have answered. Usage: refusals.py HANSE [TEST…]"""
 import os
 import re
+import socket
 from pathlib import Path
 
 from scenario_kit import HANSE, Case, main
@@ -30,7 +31,7 @@ class Content(Nodes):
         return self.on(node, "put", "file", *options, status=None)
 
     def stored_at(self, node):
-        return re.search(r"urn:eris:\w+", self.put(node))[0]
+        return re.search(r"urn:eris:\w+", self.put(node, "--replicas", "0"))[0]
 
     def get(self, node, content, status):
         return self.on(node, "get", content, "--output", os.urandom(8).hex(), status=status)
@@ -69,6 +70,21 @@ class Content(Nodes):
         self.on("b", "remove", content)
         said = self.call("timeout", "30", HANSE, "--socket", "a/data/control.sock", "get", content, "--output", "got", status=1)
         self.assertIn("not_found", said)  # a search that waits for silent members takes a minute
+
+
+class Ports(Nodes):
+    def test_a_node_with_the_port_0_returns_to_its_port_unless_that_is_in_use(self):
+        def address_of_a_run():
+            node = self.run_node("a")
+            node.terminate()
+            node.wait()
+            return node.ready["addresses"][0]
+
+        self.make_node("a", listen=["tls://127.0.0.1:0"])
+        first = address_of_a_run()
+        self.assertEqual(address_of_a_run(), first)
+        with socket.create_server(("127.0.0.1", int(first.rpartition(":")[2]))):
+            self.assertNotEqual(address_of_a_run(), first)
 
 
 class Datagrams(Nodes):

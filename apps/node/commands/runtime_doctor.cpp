@@ -252,12 +252,13 @@ node_finding examine_reachability(const node_parts& n, const std::vector<peer_in
   const auto incoming = std::ranges::count_if(peers, [](const auto& p) { return p.load.is_incoming; });
   std::string at;
   for (const auto& a : n.node->advert().addresses) at += " " + a.address;
-  return finding("reachable", incoming > 0,
-                 incoming > 0
-                     ? std::to_string(incoming) + " peers have connected to this node"
-                     : "no peer that has dialled this node is connected now, at" + (at.empty() ? " any address" : at),
-                 "If others fail to reach it, open these ports in the firewall. Behind a NAT, it needs a relay: see "
-                 "docs/guide/nat.md.");
+  if (incoming > 0)
+    return finding("reachable", true, std::to_string(incoming) + " peers have connected to this node", "");
+  // A node that has restarted dials its peers itself.
+  return as_note(finding("reachable", false,
+                         "no peer that has dialled this node is connected now, at" + (at.empty() ? " any address" : at),
+                         "If others fail to reach it, open these ports in the firewall. Behind a NAT, it needs a "
+                         "relay: see docs/guide/nat.md."));
 }
 
 /// Reports the links to this node's relays. Returns false if it has no relay.
@@ -708,7 +709,7 @@ expected<doctor_request::reply> doctor(const node_parts& n, const node_config& c
   HANSE_TRY(const auto peers, n.node->peers());
   node_findings findings{examine_clock(n, config, peers), examine_disk(config), as_hint(examine_descriptors(config))};
   if (!config.mirror.empty()) findings.push_back(examine_mirror(mirror));
-  if (!examine_relays(n, peers, findings)) findings.push_back(as_hint(examine_reachability(n, peers)));
+  if (!examine_relays(n, peers, findings)) findings.push_back(examine_reachability(n, peers));
   examine_log(findings);
   examine_peers(peers, findings);
   examine_paths(n, peers, findings);
