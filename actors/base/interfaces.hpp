@@ -318,7 +318,9 @@ using topic_actor = caf::typed_actor<
     caf::result<std::vector<bytes>>(load_atom, identity, std::string),
     // topic, writer, such events; answers like the domain_actor
     caf::result<std::vector<bytes>>(learn_atom, identity, identity, std::vector<bytes>),
-    caf::result<void>(learn_atom, identity, std::string),  // how far the writer's logs reach
+    caf::result<void>(learn_atom, identity, std::string), // how far the writer's logs reach
+    // a domain that this node leaves, and its heirs; answers how many events none of them has yet
+    caf::result<uint64_t>(flush_atom, identity, std::vector<peer_info>),
     caf::result<void>(check_domains_atom),                 //
     caf::result<void>(report_trees_atom),                  //
     caf::result<void>(wait_over_atom, uint64_t, uint64_t), // a fetch has waited long enough

@@ -23,11 +23,6 @@ bool stores_nothing(const peer_info& member, const protocol_id& storage) {
   return lists(domain_protocol()) && !lists(storage) && !lists(blocks_protocol());
 }
 
-/// A member whose advert has not arrived lists no protocols.
-bool has_lasting_disk(const peer_info& member) {
-  return !member.protocols.empty() && !std::ranges::contains(member.protocols, transient_flag());
-}
-
 } // namespace
 
 void block_shell::domains_changed() {

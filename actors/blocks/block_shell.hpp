@@ -44,6 +44,11 @@ inline protocol_id transient_flag() {
   return {"hanse.transient", 1, 0};
 }
 
+/// A member whose advert has not arrived lists no protocols.
+inline bool has_lasting_disk(const peer_info& member) {
+  return !member.protocols.empty() && !std::ranges::contains(member.protocols, transient_flag());
+}
+
 /// The store and its table. Made before the actor starts, and then used by it alone.
 struct block_disk {
   std::shared_ptr<block_table> table;

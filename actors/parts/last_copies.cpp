@@ -1,6 +1,7 @@
 // See internal/last_copies.hpp.
 #include "hanse/actors/parts/internal/last_copies.hpp"
 
+#include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/domains/content/capability_text.hpp"
 
 #include <algorithm>
@@ -25,6 +26,16 @@ bool is_carried_by(const domain_report& domain, const identity& of) {
 std::string shown_name_of(const topic_report& topic) {
   const auto& advert = topic.info.advert.value;
   return advert.name.empty() ? to_short_string(advert.topic) : advert.name;
+}
+
+std::vector<peer_info> heirs_among(std::vector<domain_member> members, const std::vector<peer_info>& peers) {
+  std::ranges::stable_partition(members, &domain_member::online);
+  std::vector<peer_info> heirs;
+  for (const auto& m : members)
+    if (const auto peer = std::ranges::find(peers, m.view.member, &peer_info::id);
+        peer != peers.end() && has_lasting_disk(*peer))
+      heirs.push_back(*peer);
+  return heirs;
 }
 
 std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& replica, const identity& self,

@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
+#include "hanse/actors/parts/internal/last_copies.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/domains/config/private_text.hpp"
 
@@ -199,6 +200,7 @@ void part_owner::stop_topics() {
     has_stopped_ = true;
   }
   if (const auto running = blocks()) (void)ask<unit>(*core_, running->handle(), flush_atom_v, copies_at_stop_ms);
+  if (!is_lasting_ && topics_) (void)name_heirs(); // the topics log the events that they cannot hand over
   const auto left = is_temporary_ && topics_ ? domains_to_leave() : std::set<identity>{};
   end_part(*core_, topics_);
   if (!left || left->empty()) return;
@@ -206,6 +208,18 @@ void part_owner::stop_topics() {
   // The domains tell the other members once it is durable. That must reach the router before it stops.
   (void)ask<unit>(*core_, core_->store, write_atom_v, std::vector<record>{});
   (void)domains_->summaries();
+}
+
+expected<unit> part_owner::name_heirs() {
+  HANSE_TRY(const auto domains, domains_->summaries());
+  HANSE_TRY(const auto peers, ask<std::vector<peer_info>>(*core_, core_->router, list_peers_atom_v));
+  for (const auto& d : domains) {
+    if (d.role != domain_role::member) continue;
+    HANSE_TRY(auto members, domains_->members(d.domain));
+    HANSE_CHECK(
+        ask<std::uint64_t>(*core_, topics_->handle(), flush_atom_v, d.domain, heirs_among(std::move(members), peers)));
+  }
+  return ok();
 }
 
 /// A publisher stays in a domain where publishing needs a rank, because members would refuse its events afterwards.

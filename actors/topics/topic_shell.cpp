@@ -9,6 +9,8 @@
 #include "hanse/actors/topics/archive_import.hpp"
 #include "hanse/domains/topic_view.hpp"
 
+#include <ranges>
+
 namespace hanse {
 
 namespace {
@@ -103,6 +105,9 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       },
       [this](learn_atom, const identity& author, const std::string& holdings) {
         return once_stored(take_holdings(author, holdings));
+      },
+      [this](flush_atom, const identity& domain, const std::vector<peer_info>& heirs) {
+        return bequeath(domain, heirs);
       },
       [this](check_domains_atom) { domains_changed(); },
       [this](report_trees_atom) { tell_trees(); },
@@ -268,18 +273,31 @@ void topic_shell::schedule() {
 void topic_shell::stop() {
   flush();
   subscriptions_.clear();
-  hand_over(now() + topic_hand_over_ms);
+  hand_over(now() + topic_hand_over_ms, UINT64_MAX);
 }
 
-void topic_shell::hand_over(time_ms until) {
+std::uint64_t topic_shell::bequeath(const identity& domain, const std::vector<peer_info>& heirs) {
+  const std::vector<identity> nodes{std::from_range, heirs | std::views::transform(&peer_info::id)};
+  if (!memory_.outlives_node) heirs_[domain] = nodes;
+  flush();
+  finish_burst();
+  return logs_.bequeath(domain, nodes, now());
+}
+
+/// `unconfirmed` is what the heirs lacked at the last look.
+void topic_shell::hand_over(time_ms until, std::uint64_t unconfirmed) {
   const bool awaits_receipt = logs_.hand_over(now());
+  const auto before = std::exchange(unconfirmed, 0);
+  for (const auto& [domain, heirs] : heirs_) unconfirmed += logs_.bequeath(domain, heirs, now());
+  if (unconfirmed < before) until = now() + topic_hand_over_ms;
   flush();
   std::uint64_t events = publishing_.waiting();
-  if ((events > 0 || awaits_receipt || !logs_.are_committed()) && now() < until) {
-    self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
+  if ((events + unconfirmed > 0 || awaits_receipt || !logs_.are_committed()) && now() < until) {
+    self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms},
+                       [=, this] { hand_over(until, unconfirmed); });
     return;
   }
-  events += logs_.events_only_in_memory();
+  events += std::max(unconfirmed, logs_.events_only_in_memory());
   if (events > 0)
     core_->services->log(log_level::warning, "events_not_handed_over",
                          {{"events", std::to_string(events)}, {"reason", "no other node has confirmed them"}});

@@ -41,9 +41,9 @@ inline constexpr std::size_t topic_contents_max = 16;         ///< bodies of unr
 inline constexpr std::size_t topic_fetch_events_max = 65'536; ///< kept for a subscription without a listener
 inline constexpr std::size_t topic_fetch_bytes_max = 16 << 20;
 inline constexpr std::size_t topic_answer_bytes_max = 512 * 1024; ///< in one answer to a fetch
-inline constexpr std::uint32_t topic_hand_over_ms = 2000;     ///< how long a stop waits for others to have its events
-inline constexpr std::uint32_t topic_hand_over_again_ms = 20; ///< between two questions to them
-inline constexpr std::uint32_t topic_early_again_ms = 50;     ///< between two tries of the events that wait for a start
+inline constexpr std::uint32_t topic_hand_over_ms = 2000;         ///< how long a stop waits for the next confirmation
+inline constexpr std::uint32_t topic_hand_over_again_ms = 20;     ///< between two questions to them
+inline constexpr std::uint32_t topic_early_again_ms = 50; ///< between two tries of the events that wait for a start
 
 inline constexpr std::uint32_t topic_idle_ms = 60'000; ///< then a publisher gives up its topic if few places are free
 inline constexpr std::uint32_t topic_idle_survey_ms = 5000; ///< between two searches for what is no longer needed
@@ -221,7 +221,8 @@ private:
   void forget(const topic_advert& advert);
   void ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then = {});
   void stop();
-  void hand_over(time_ms until);
+  std::uint64_t bequeath(const identity& domain, const std::vector<peer_info>& heirs);
+  void hand_over(time_ms until, std::uint64_t unconfirmed);
   void known(const signed_topic_advert& advert);
   void domains_changed();
   void look_at_domains();
@@ -291,6 +292,8 @@ private:
   block_actor blocks_; ///< may be null
   std::shared_ptr<topic_machine> machine_;
   topic_memory memory_;
+  /// By domain. The stop of a node without a lasting disk waits for them.
+  std::map<identity, std::vector<identity>> heirs_;
 
   std::set<identity> in_; ///< domains that the machine knows
   std::map<identity, domain_settings> settings_;

@@ -55,7 +55,10 @@ void automatic_replicas::follow(const identity& topic, time_ms now) {
   const auto self = context_.host.key.identity();
   const bool keeps = keeps_automatically(topic);
   const bool has_chosen_replica = std::ranges::any_of(machine.keepings(topic), [&self](const topic_keeping& k) {
-    return k.keeps && !is_automatic(k.retention) && (k.has_disk || k.by == self);
+    const auto own = automatic_retention(self);
+    const bool keeps_as_much =
+        k.has_disk && k.retention.age_ms >= automatic_log_age_ms && k.retention.size_bytes >= own.size_bytes;
+    return k.keeps && !is_automatic(k.retention) && (keeps_as_much || k.by == self);
   });
   if (keeps && !context_.note(load_subscribers(now), log_remark::severity::refusal, "topic_not_restored", topic))
     return;

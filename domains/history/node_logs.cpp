@@ -251,6 +251,15 @@ bool node_logs::hand_over(time_ms now) {
   return waits;
 }
 
+std::uint64_t node_logs::bequeath(const identity& domain, const std::vector<identity>& heirs, time_ms now) {
+  std::uint64_t events = 0;
+  for (const auto& topic : machine().topics_of(domain)) {
+    if (heirs.empty() || !budget_.has_events(topic) || machine().is_removed(topic)) continue;
+    if (const auto log = touch_opened(topic, now)) events += (*log)->bequeath(heirs, now);
+  }
+  return events;
+}
+
 bool node_logs::are_committed() const {
   return std::ranges::all_of(open_, [](const auto& log) { return log.second.machine->is_idle(); });
 }

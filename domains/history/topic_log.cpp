@@ -416,6 +416,13 @@ std::uint64_t topic_log::unsafe_own_events() const {
   return events;
 }
 
+std::vector<chain_mark> topic_log::own_tops(const std::function<bool(const identity&)>& is_chosen) const {
+  std::vector<chain_mark> tops;
+  for (const auto& [key, c] : chains_)
+    if (c.totals.events != 0 && (c.is_own || is_chosen(key.publisher))) tops.push_back({key, c.top.last});
+  return tops;
+}
+
 std::vector<log_obstacle> topic_log::skippable(const topic_cursor& from, std::uint64_t events_min) const {
   std::vector<log_obstacle> ranges;
   std::uint64_t events = 0;

@@ -17,6 +17,9 @@ std::string shown_name_of(const topic_report& topic);
 /// Whether a topic or a file of the domain `of` goes with `domain`, because that is the same one or its heir.
 bool is_carried_by(const domain_report& domain, const identity& of);
 
+/// Returns the other members that have a lasting disk, first those that are online.
+std::vector<peer_info> heirs_among(std::vector<domain_member> members, const std::vector<peer_info>& peers);
+
 /// What this node knows about the events that only one log replica has.
 struct log_risk {
   /// The other replicas that have promised to keep as much. This node does not know that they have caught up.

@@ -1,5 +1,5 @@
 // Makes this node a log replica of each topic to which one of its durable engines subscribes, unless an operator has
-// given the topic a replica. Publishers then hold their events for this node while it is away.
+// given the topic a replica that keeps as much. Publishers then hold their events for this node while it is away.
 //
 // This class stores nothing. The node's own keeping says which topics it keeps, and the engines' committed rows say who
 // subscribes and what they have handled.

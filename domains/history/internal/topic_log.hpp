@@ -131,6 +131,9 @@ public:
   std::vector<chain_key> unsafe_chains(std::size_t count_max) const;
   std::uint64_t unsafe_own_events() const;
 
+  /// Returns the tops of the chains that still have events, and were published here or by a publisher that `is_chosen`.
+  std::vector<chain_mark> own_tops(const std::function<bool(const identity&)>& is_chosen) const;
+
   /// Returns the ranges beyond `from` that a tail may skip, if the ranges hold more than `events_min` events.
   std::vector<log_obstacle> skippable(const topic_cursor& from, std::uint64_t events_min) const;
 

@@ -171,6 +171,21 @@ TEST_CASE_FIXTURE(office, "automatic logs: an operator's replica takes over, wit
   CHECK(report_at(keeper).archive->events == 1);
 }
 
+TEST_CASE_FIXTURE(office, "automatic logs: a partner that keeps the topic for a day takes nothing from a subscriber") {
+  subscribe_durably("books");
+  REQUIRE(orders_at("audit").keep({.age_ms = one_day_ms}));
+  w.run_for(20'000);
+  restart_cleanly("books");
+  REQUIRE(orders_at("shop").publish("word"));
+  w.run_for(30'000);
+  w.sleep(10 * one_day_ms);
+  w.run_for(400'000);
+  subscribe_durably("books");
+  w.run_for(60'000);
+  CHECK(tell_engine("books") == "word");
+  CHECK(missed == 0);
+}
+
 TEST_CASE_FIXTURE(office, "automatic logs: a node that stays away stops nobody, and its events wait for it") {
   subscribe_durably("books");
   w.crash("books");

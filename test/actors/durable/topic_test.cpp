@@ -458,11 +458,13 @@ TEST_CASE("an event that lacks room waits with the later ones of its topic, and 
 
 TEST_CASE("a gap that lacks room waits in its place among the events") {
   topic_world t{test::seed()};
-  REQUIRE(t.words().keep(topic_retention{.age_ms = 60'000}));
+  REQUIRE(t.words().keep(topic_retention{.age_ms = automatic_log_age_ms}));
   REQUIRE(t.words().publish("first "));
   t.w.run_for(1000);
   t.w.crash("a");
   REQUIRE(t.words().publish("expired "));
+  t.w.run_for(1000);
+  t.w.sleep(automatic_log_age_ms);
   t.w.run_for(5 * 60'000);
   reboot(t.w, "client"); // it would pass the event on from its memory
   REQUIRE(t.words().publish("last"));

@@ -573,7 +573,9 @@ bool fleet::knows_keepers(const site& at) {
     const auto report = w[at.name].parts()->topics->report(topic);
     if (!report) return false;
     std::set<hanse::identity> listed;
-    for (const auto& keeping : report->keepers) listed.insert(keeping.by);
+    for (const auto& keeping :
+         report->keepers) // beside a short retention, a durable subscriber's node keeps its own log
+      if (!hanse::is_automatic(keeping.retention)) listed.insert(keeping.by);
     listed.erase(expelling_);
     return listed == keepers;
   });
