@@ -57,7 +57,8 @@ private:
 expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes, bool sweeps_early) {
   const handle_rules rules{.ends_at_loss = core.replaces_middleman,
                            .shares_registry = core.system.has_middleman() && !remoting::of(core.system),
-                           .sweeps_early = sweeps_early};
+                           .sweeps_early = sweeps_early,
+                           .default_access = [](const node_core& of) { return access_of(of, {}); }};
   const auto context = core.proxies = std::make_shared<proxy_context>(core, rules);
   core.handles = {context, &context->handles};
   context->turns = std::make_unique<turn_channel>();

@@ -103,6 +103,21 @@ expected<std::shared_ptr<const engine_access>> access_of(const node& n, access_r
   return internal::access_of(*n.core(), std::move(rules), engine, serves);
 }
 
+std::vector<internal::declared_engine> declared_engines(const node& n) {
+  return n.core()->catalog->declared();
+}
+
+std::shared_ptr<internal::quorum_run> start_quorum(const node& n, const caf::strong_actor_ptr& actor,
+                                                   internal::quorum_request request, internal::quorum_run::reader read,
+                                                   internal::quorum_run::ending end) {
+  return internal::quorum_run::start(*n.core(), actor, std::move(request), std::move(read), std::move(end));
+}
+
+void certify(const node& n, const caf::strong_actor_ptr& actor, internal::quorum_request request,
+             std::function<void(expected<evidence>)> end) {
+  internal::certify_in(*n.core(), actor, std::move(request), std::move(end));
+}
+
 bool has_default_rule(const node& n) {
   return n.core()->has_default_rule;
 }

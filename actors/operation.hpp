@@ -6,6 +6,8 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/carriers/spool_directory.hpp"
+#include "hanse/actors/committees/internal/quorum_run.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
 #include "hanse/actors/parts/internal/last_copies.hpp"
@@ -63,6 +65,15 @@ expected<engine_entry> hosted_engine(const node& n, const identity& engine); ///
 /// Prepares the rules of an engine in a program. Error: `bad_config` (an unknown group).
 expected<std::shared_ptr<const engine_access>> access_of(const node& n, access_rules rules, const identity& engine,
                                                          const std::vector<identity>& serves);
+
+std::vector<internal::declared_engine> declared_engines(const node& n); ///< those of its stack and its configuration
+
+/// See quorum_run.hpp for these two. They do not wait.
+std::shared_ptr<internal::quorum_run> start_quorum(const node& n, const caf::strong_actor_ptr& actor,
+                                                   internal::quorum_request request, internal::quorum_run::reader read,
+                                                   internal::quorum_run::ending end);
+void certify(const node& n, const caf::strong_actor_ptr& actor, internal::quorum_request request,
+             std::function<void(expected<evidence>)> end);
 
 bool has_default_rule(const node& n);
 std::vector<identity> grantees_of(const node& n, const identity& engine);

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/internal/sinks.hpp"
 #include "hanse/actors/base/internal/turn_scope.hpp"
+#include "hanse/actors/caf_private/internal/engine_watcher.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/node.hpp"
 
@@ -42,13 +43,16 @@ void quorum_run::begin() {
   deadline_ms_ = services_->now_ms() + request_.timeout_ms;
   deadline_timer_ = actor_.run_delayed(std::chrono::milliseconds{request_.timeout_ms},
                                        [run = shared_from_this()] { auto{run}->finish(run->tally_.at_deadline()); });
-  sink_ = make_sink(actor_.home_system(), [actor = actor_.address(), weak = weak_from_this()](caf::message& content) {
+  sink_ = make_sink(actor_.home_system(), [actor = actor_.address(), weak = weak_from_this(),
+                                           source = request_.source](caf::message& content) {
     const auto alive = caf::actor_cast<caf::strong_actor_ptr>(actor);
     if (!alive || weak.expired() || !content.match_elements<std::vector<answer>>()) return;
-    run_in(alive, [weak, content] {
-      if (const auto run = weak.lock())
-        for (const auto& a : content.get_as<std::vector<answer>>(0)) run->take(a);
-    });
+    for (const auto& a : content.get_as<std::vector<answer>>(0)) {
+      const cause_scope answered{engine_watcher::current ? engine_watcher::current->outcome_of(source, a.id) : 0};
+      run_in(alive, [weak, a] {
+        if (const auto run = weak.lock()) run->take(a);
+      });
+    }
   });
   std::vector<post> posts;
   for (std::size_t place = 0; place < pauses_ms_.size(); ++place) posts.push_back(request_to(place));
@@ -63,6 +67,7 @@ post quorum_run::request_to(std::size_t place) const {
   p.reliable = true;
   p.token = place + 1;
   p.reply_to = sink_;
+  note_sending(p.message);
   return p;
 }
 

@@ -7,12 +7,32 @@
 #include "hanse/actors/engine/internal/engine_profile.hpp"
 
 #include <format>
+#include <mutex>
 #include <ranges>
 
 namespace hanse {
 namespace {
 
 using internal::declared_engine;
+
+/// The engine writes it, and its gateway reads it.
+class shared_committee final : public internal::admitted_committee {
+public:
+  bool contains(const identity& engine) const override {
+    const std::lock_guard guard{mutex_};
+    return std::ranges::binary_search(members_, engine);
+  }
+
+  void replace(std::vector<identity> members) override {
+    std::ranges::sort(members);
+    const std::lock_guard guard{mutex_};
+    members_ = std::move(members);
+  }
+
+private:
+  mutable std::mutex mutex_;
+  std::vector<identity> members_;
+};
 
 std::string_view name_in(std::string_view protocol) {
   return protocol.substr(0, protocol.find('/'));
@@ -119,7 +139,7 @@ void engine_context::admit(const basic_committee& next) const {
 void internal::add_stated_rules(engine_options& options, std::string_view for_siblings, std::string_view for_members) {
   for (auto& name : names_in_list(for_siblings)) options.handler_callers.try_emplace(std::move(name));
   if (for_members.empty()) return;
-  const auto members = std::make_shared<admitted_committee>();
+  const auto members = std::make_shared<shared_committee>();
   members->replace(
       {std::from_range, (options.shared_peers ? options.shared_peers->by_name : options.peers) | std::views::values});
   for (auto& name : names_in_list(for_members))

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -16,12 +15,9 @@ namespace internal {
 /// The members of an engine's committee, which the engine may replace while it runs. Thread-safe.
 class admitted_committee {
 public:
-  bool contains(const identity& engine) const;
-  void replace(std::vector<identity> members);
-
-private:
-  mutable std::mutex mutex_;
-  std::vector<identity> members_; ///< ascending
+  virtual ~admitted_committee() = default;
+  virtual bool contains(const identity& engine) const = 0;
+  virtual void replace(std::vector<identity> members) = 0;
 };
 } // namespace internal
 

@@ -52,17 +52,6 @@ std::string entries_in_words(const caller_set& set, const engine_access::namer& 
 
 } // namespace
 
-bool internal::admitted_committee::contains(const identity& engine) const {
-  const std::lock_guard guard{mutex_};
-  return std::ranges::binary_search(members_, engine);
-}
-
-void internal::admitted_committee::replace(std::vector<identity> members) {
-  std::ranges::sort(members);
-  const std::lock_guard guard{mutex_};
-  members_ = std::move(members);
-}
-
 caller_set default_rule(const std::optional<caller_set>& chosen, const std::vector<identity>& serves) {
   auto rule = chosen.value_or(caller_set{.has_added_peers = serves.empty()});
   if (!chosen)

@@ -64,6 +64,10 @@ std::string cause_key(std::uint64_t number) {
 /// A broadcast has this in the row of its cause.
 const bytes broadcast_mark{std::byte{1}};
 
+/// Members do not begin an epoch at the same moment, so a broadcast is repeated for so long after a refusal. Longer:
+/// later messages to a member that never admits it wait longer.
+constexpr time_ms broadcast_admission_ms = 30'000;
+
 /// For each destination, with `unsent_overhead_bytes` for each broadcast.
 std::size_t broadcast_bytes_max(const capacity& limits) {
   return limits.unsent_bytes.size() / 4;
@@ -628,7 +632,10 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
   const bool has_ended =
       outcome.fault && outcome.fault->code == errc::engine_down && outcome.fault->outcome == request_outcome::unhandled;
   const auto failure = outcome.fault && (outcome.from != destination || has_ended) ? outcome.fault->code : errc::none;
-  if (!may_pass(failure)) {
+  const bool is_unadmitted = found->second.message.is_broadcast && failure == errc::permission_denied;
+  if (is_unadmitted) l.refused_ms = l.refused_ms.value_or(now);
+  if (found->second.message.is_broadcast && failure == errc::none) l.refused_ms.reset();
+  if (!may_pass(failure) && !(is_unadmitted && now < *l.refused_ms + broadcast_admission_ms)) {
     l.places = std::min(l.places + 1, queue_places_max);
     l.pause_ms = 0;
     if (failure == errc::replayed)

@@ -318,7 +318,7 @@ TEST_CASE("signed: an engine gets a group's certified answer although a member d
   v.w.crash("3");
   const auto split = v.poll();
   CHECK(split.name == "no_agreement");
-  CHECK(split.fields.at("why").find("2 of 4 signed the same answer") != std::string::npos);
+  CHECK(split.fields.at("why").find("2 of 4 count for the most frequent of 2 different answers") != std::string::npos);
 }
 
 TEST_CASE("signed: between real nodes, an answer is bound to its question, and a forged vote reaches no handler") {

@@ -23,7 +23,7 @@ set(lab_nodes "lab/(world|workload|replicas)/")
 set(lab_program "lab/(record|files|platforms|cluster|steps|runner|figures)/")
 # The folders of actors, from the ground floor up. Each may include from lower floors.
 set(floor 0)
-foreach(folders "sockets;caf_private" base store port engine classes "router;transport;durable;domains;lan" "carriers;blocks;topics" migrations parts remoting)
+foreach(folders "sockets;caf_private" base store port engine classes "router;transport;durable;domains;lan;committees" "carriers;blocks;topics" migrations parts remoting)
   math(EXPR floor "${floor} + 1")
   foreach(folder IN LISTS folders)
     set(floor_of_${folder} ${floor})

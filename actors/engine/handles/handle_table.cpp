@@ -7,7 +7,6 @@
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
-#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/transport/router/router_scope.hpp"
 #include "hanse/transport/router/watch_table.hpp"
 
@@ -103,7 +102,7 @@ handle_table::entry_map::iterator handle_table::erase(entry_map::iterator listed
 
 handle_table::handle_table(proxy_context& context, node_core& core, handle_rules rules)
     : context_(context), system_(core.system), core_(core.weak_from_this()), services_(core.services),
-      router_(core.router), rules_(rules), epoch_(next_epoch()), renewed_ms_(services_->now_ms()) {}
+      router_(core.router), rules_(std::move(rules)), epoch_(next_epoch()), renewed_ms_(services_->now_ms()) {}
 
 // --- from addresses to handles ---
 
@@ -444,7 +443,7 @@ expected<actor_address> handle_table::lease_engine(const caf::strong_actor_ptr& 
   const auto core = core_.lock();
   if (!core) return error{errc::cancelled, "the node has stopped"};
   if (!parent) {
-    HANSE_TRY(parent, access_of(*core, {}));
+    HANSE_TRY(parent, rules_.default_access(*core));
   }
   auto rules = parent ? parent->for_child(handler, guest) : nullptr;
   HANSE_TRY(const auto id, host_engine(core, actor, interface, {}, hosting::leased, {}, {}, std::move(rules)));

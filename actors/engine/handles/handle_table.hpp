@@ -47,6 +47,8 @@ struct handle_rules {
   /// Unused proxies go while they are still in the processor's cache, which thousands of simulated nodes share. A new
   /// proxy plans a sweep at once, and another one for when the answer to its request has usually come.
   bool sweeps_early = false;
+  /// The rule of a sent actor whose sender has none.
+  std::function<expected<std::shared_ptr<const engine_access>>(const node_core&)> default_access = {};
 };
 
 /// Thread-safe. It never locks an actor while it is locked itself, because `link_to` locks in the other order.

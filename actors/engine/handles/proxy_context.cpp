@@ -6,7 +6,8 @@
 
 namespace hanse::internal {
 
-proxy_context::proxy_context(node_core& core, handle_rules rules) : call_port(core), handles(*this, core, rules) {}
+proxy_context::proxy_context(node_core& core, handle_rules rules)
+    : call_port(core), handles(*this, core, std::move(rules)) {}
 
 channel& proxy_context::channel_for(const remote_actor& proxy) const {
   return current_turn() ? *turns : proxy.own_channel();

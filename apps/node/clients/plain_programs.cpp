@@ -271,9 +271,9 @@ private:
   const identity id_;
   const bool lasts_;
   const std::shared_ptr<program_calls> calls_;
-  const control_request* program_ = nullptr;          ///< it changes only while there is no actor
-  std::vector<answer_for_program> lost_answers_;      ///< only the actor's thread uses them
-  program_quorums quorums_{*host_.core(), as_msgpack, ///< likewise
+  const control_request* program_ = nullptr;     ///< it changes only while there is no actor
+  std::vector<answer_for_program> lost_answers_; ///< only the actor's thread uses them
+  program_quorums quorums_{host_, as_msgpack,    ///< likewise
                            [this](answer_for_program a) { write({.answers = std::vector{std::move(a)}}); }};
   client_actor actor_;
   caf::strong_actor_ptr answers_; ///< passes them to `actor_`, whose mailbox has no bound

@@ -17,7 +17,7 @@ void program_quorums::start(const caf::strong_actor_ptr& actor, const post& requ
   const auto& m = request.message;
   internal::quorum_request asked{m.source, *group, m.protocol, m.body, m.ttl_ms};
   if (wanted.certified)
-    return internal::certify_in(core_, actor, std::move(asked), [this, id](const expected<evidence>& proof) {
+    return operate::certify(host_, actor, std::move(asked), [this, id](const expected<evidence>& proof) {
       open_.erase(id);
       write_(answer_with(id, proof ? expected<bytes>{internal::encode_array(proof->wire())} : proof.error()));
     });
@@ -30,8 +30,8 @@ void program_quorums::start(const caf::strong_actor_ptr& actor, const post& requ
     question.needs_verdict = true;
     write_(std::move(question));
   };
-  open_.at(id).run = internal::quorum_run::start(core_, actor, std::move(asked), read,
-                                                 std::bind_front(&program_quorums::end, this, id));
+  open_.at(id).run =
+      operate::start_quorum(host_, actor, std::move(asked), read, std::bind_front(&program_quorums::end, this, id));
 }
 
 void program_quorums::take(const verdict_of_program& verdict) {

@@ -2,7 +2,7 @@
 // whether it accepts an answer.
 #pragma once
 
-#include "hanse/actors/committees/internal/quorum_run.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/control/requests/programs.hpp"
 
 namespace hanse::app {
@@ -11,8 +11,8 @@ namespace hanse::app {
 class program_quorums {
 public:
   /// `write` gives the program an answer.
-  program_quorums(const node_core& core, bool as_msgpack, std::function<void(answer_for_program)> write)
-      : core_(core), as_msgpack_(as_msgpack), write_(std::move(write)) {}
+  program_quorums(const node& host, bool as_msgpack, std::function<void(answer_for_program)> write)
+      : host_(host), as_msgpack_(as_msgpack), write_(std::move(write)) {}
 
   /// `request` has all but its destination, and its token is the call's id.
   void start(const caf::strong_actor_ptr& actor, const post& request, const quorum_of_program& wanted);
@@ -30,7 +30,7 @@ private:
   void end(std::uint64_t id, const expected<std::vector<identity>>& members);
   answer_for_program answer_with(std::uint64_t id, const expected<bytes>& results) const;
 
-  const node_core& core_;
+  const node& host_;
   const bool as_msgpack_;
   const std::function<void(answer_for_program)> write_;
   std::map<std::uint64_t, open_quorum> open_;

@@ -1,6 +1,6 @@
 #include "hanse/node/clients/runtime_clients.hpp"
 
-#include "hanse/actors/engine/internal/engine_catalog.hpp"
+#include "hanse/actors/operation.hpp"
 #include "hanse/node/clients/client_lines.hpp"
 #include "hanse/node/clients/plain_programs.hpp"
 #include "hanse/node/clients/runtime_durable_clients.hpp"
@@ -29,7 +29,7 @@ expected<dial_engine_request::reply> dial_engine(const node_parts& n, const dial
 expected<declared_engines_request::reply> declared_engines(const node_parts& n, const declared_engines_request&,
                                                            control_request&) {
   declared_engines_request::reply listed;
-  for (const auto& e : n.node->core()->catalog->declared())
+  for (const auto& e : operate::declared_engines(*n.node))
     listed.engines.push_back({e.name, e.protocol, e.id, e.peers ? e.peers->identities : std::vector<identity>{}});
   return listed;
 }
@@ -57,7 +57,17 @@ expected<key_pair> program_engines::key_for(const std::string& name, byte_view s
       return error{errc::already_exists, "the node has an engine called " + name + ", which does not run; choose " +
                                              "another name, or run `hanse engine delete " + name + '`'};
   HANSE_CHECK(make_private_directory(file.parent_path()));
-  return keys_.load_or_create(file, parts_.node->services().random());
+  const auto declared = operate::declared_engines(*parts_.node);
+  const auto wanted = std::ranges::find_if(declared, [&name](const auto& e) { return e.name == name && e.id; });
+  const auto is_not_its_key = [&] {
+    return error{errc::bad_config, "the node's stack says that the engine " + name + " is " + to_string(wanted->id) +
+                                       "; put the key of that identity into " + file.string()};
+  };
+  std::error_code unknown;
+  if (wanted != declared.end() && !std::filesystem::exists(file, unknown)) return is_not_its_key();
+  HANSE_TRY(auto key, keys_.load_or_create(file, parts_.node->services().random()));
+  if (wanted != declared.end() && key.identity() != wanted->id) return is_not_its_key();
+  return key;
 }
 
 namespace {

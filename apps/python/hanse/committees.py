@@ -58,10 +58,19 @@ class Committee:
         """Sends a request to all members, and returns the answers of the first quorum, or of any `count` members. With `equal`,
         these must be the same. With `accept`, only the answers count for which it returns true. Each member handles the request
         at most once. Raises "threshold_not_met" as soon as too few members can still answer, or "timed_out"."""
-        def judge(answer: Line) -> bool:
-            return bool(accept and accept(Identity(answer["from"]), _value_of(unpack_checked(answer["msgpack"]))))
+        raised: list[Exception] = []
 
-        found = await self._ask(request, count, timeout, {"equal": bool(equal), "judges": bool(accept)}, judge)
+        def judge(answer: Line) -> bool:
+            try:
+                return bool(accept and accept(Identity(answer["from"]), _value_of(unpack_checked(answer["msgpack"]))))
+            except Exception as e:  # or else one faulty member could end the request
+                raised.append(e)
+                return False
+
+        try:
+            found = await self._ask(request, count, timeout, {"equal": bool(equal), "judges": bool(accept)}, judge)
+        except Error as failure:
+            raise failure from next(iter(raised), None)
         return {Identity(member): _value_of(results) for member, results in zip(found[::2], found[1::2])}
 
     async def certify(self, *request: Any, count: int | None = None, timeout: float = 30.0) -> Signed:

@@ -217,12 +217,8 @@ class Session:
             self.connection.write(encode({"channel": self.channel.number, "started": number}))
 
     def _judge(self, answer: Line) -> None:
-        """An exception of the judge ends the call."""
-        call, accepts = self._open[answer["id"]], False
-        try:
-            accepts = not call.answer.done() and call.judge is not None and call.judge(answer)
-        except Exception as e:
-            call.answer.set_exception(e)
+        call = self._open[answer["id"]]
+        accepts = not call.answer.done() and call.judge is not None and call.judge(answer)
         self.add("verdicts", {"id": answer["id"], "from": answer["from"], "accepts": accepts})
 
     def _settle(self, answer: Line) -> None:

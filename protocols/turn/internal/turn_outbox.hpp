@@ -226,6 +226,7 @@ private:
     std::set<std::uint64_t> broadcasts;
     std::size_t broadcast_bytes = 0;
     dropped_broadcasts dropped = {};
+    std::optional<time_ms> refused_ms = {}; ///< since when the destination has not admitted broadcasts
     std::set<std::uint64_t> waiting;
     std::size_t size = 0, sibling_messages = 0, window_bytes = 0;
     std::size_t places = queue_places_at_first; ///< for small messages in the window; each success adds one

@@ -213,6 +213,25 @@ TEST_CASE_FIXTURE(four_voters, "a class opens handlers only to its siblings, or 
   CHECK(*w.ask(w["c"].remote<voter>(peers["a"], {}, peers["c"]).whoami()) < 2);
 }
 
+TEST_CASE_FIXTURE(four_voters, "a member that begins an epoch late still gets the broadcasts of a newcomer") {
+  REQUIRE(w.ask(at("b").begin_epoch(*hanse::signer_group::quorum_of({peers["b"], peers["c"]}))));
+  for (const int number : {1, 2}) REQUIRE(w.ask(at("a").cast(number, 0)));
+  w.run_for(5000);
+  CHECK(of["b"].heard.empty());
+  REQUIRE(w.ask(at("b").begin_epoch(group)));
+  REQUIRE(w.ask(at("a").cast(3, 0)));
+  w.run_for(30'000);
+  CHECK(of["b"].heard == numbers{1, 2, 3});
+}
+
+TEST_CASE_FIXTURE(four_voters, "an answer at which the predicate throws does not count") {
+  think({0, 1, 1, 1});
+  run([](hanse::committee<voter> all) -> hanse::task<> {
+    const auto is_second = [](const auto& answer) { return numbers{0}.at(1 - answer.value) == 0; };
+    CHECK(sorted_values(co_await all.ask<&voter::opinion>("tea").accepting(is_second)) == numbers{1, 1, 1});
+  });
+}
+
 // --- stacks ---
 
 struct counter {

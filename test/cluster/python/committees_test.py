@@ -1,6 +1,7 @@
 """Committees and quorums in Python, and a stack in a node's configuration."""
 
 import asyncio
+import importlib.util
 import json
 import unittest
 
@@ -27,7 +28,8 @@ class Committees(NodeTest):
         await self.meet(a, b)
         self.oracles = [Oracle(price) for price in (5, 5, 6)]
         self.engines = [await node.engine("oracle/1.0")(oracle) for node, oracle in zip((a, b, b), self.oracles)]
-        group = hanse.Group.quorum_of([*(engine.identity for engine in self.engines), hanse.Key().identity])
+        absent = json.loads(await self.shell("--json", "id", "new", "--no-passphrase", "--out", self.folder / "absent.key"))["identity"]
+        group = hanse.Group.quorum_of([*(engine.identity for engine in self.engines), absent])
         self.node = a
         return hanse.Committee(self.engines[0], "oracle/1.0", group)
 
@@ -46,10 +48,12 @@ class Committees(NodeTest):
             await oracles.ask("price", "tea", accept=lambda member, price: price > 5)
         with self.assertRaisesRegex(hanse.Error, "no quorum has answered in time"):
             await oracles.ask("price", "tea", equal=True, timeout=2)
-        with self.assertRaises(ZeroDivisionError):
-            await oracles.ask("price", "tea", accept=lambda member, price: 1 / 0)
-        await wait_for(lambda: all(oracle.questions == 3 for oracle in self.oracles))
+        refused = await self.error_of(oracles.ask("price", "tea", accept=lambda member, price: 1 / 0))
+        self.assertIsInstance(refused.__cause__, ZeroDivisionError)
+        self.assertEqual([*(await oracles.ask("price", "tea", count=1, accept=lambda member, price: 1 / (price - 5))).values()], [6])
+        await wait_for(lambda: all(oracle.questions == 4 for oracle in self.oracles))
 
+    @unittest.skipUnless(importlib.util.find_spec("nacl"), "PyNaCl is not installed")
     async def test_a_certificate_has_the_answer_on_which_enough_members_agree(self):
         oracles = await self.four_oracles()
         agreed = await oracles.certify("price", "tea", count=2)
@@ -69,15 +73,17 @@ class Committees(NodeTest):
         await wait_for(lambda: self.oracles[2].heard == ["plain", "durable"])
 
     async def test_a_program_finds_the_engines_of_the_stack_in_its_nodes_configuration(self):
-        (self.folder / "stack.json").write_text(json.dumps({"engines": [{"name": "first", "type": "echo"}]}))
-        identities = {}
+        (self.folder / "stack.json").write_text(json.dumps({"engines": [
+            {"name": "first", "type": "echo"}, {"name": "till", "command": ["till"], "protocol": "till/1.0"}]}))
+        identities, tills = {}, {}
         for name in "ab":
             (keys := self.folder / name / "data/engines").mkdir(parents=True, mode=0o700)
             for parent in keys.parents[:2]:
                 parent.chmod(0o700)
             made = await self.shell("--json", "id", "new", "--no-passphrase", "--out", keys / "first.key")
             identities[name] = json.loads(made)["identity"]
-        stack = {"file": str(self.folder / "stack.json"), "members": {name: {"first": engine} for name, engine in identities.items()}}
+            tills[name] = json.loads(await self.shell("--json", "id", "new", "--no-passphrase", "--out", keys.parent / "till.key"))["identity"]
+        stack = {"file": str(self.folder / "stack.json"), "members": {name: {"first": engine, "till": tills[name]} for name, engine in identities.items()}}
         a, b = await asyncio.gather(*(self.start(name, engines=[], stack=stack) for name in "ab"))
         await self.meet(a, b)
         engine = await a.engine("asker/1.0", name="asker")(object())
@@ -85,6 +91,9 @@ class Committees(NodeTest):
         self.assertEqual(await (await engine.committee("echo/1.0")).ask("hi"), dict.fromkeys(identities.values(), "hi"))
         with self.assertRaisesRegex(hanse.Error, '"asker" needs one engine with the protocol bank/1.0.*"first" speaks echo/1.0'):
             await engine.sibling("bank/1.0")
+        self.assertIn("engines/clients/till.key", (await self.error_of(a.engine("till/1.0", name="till")(object()))).detail)
+        (self.folder / "a/data/till.key").rename(self.folder / "a/data/engines/clients/till.key")
+        self.assertEqual((await a.engine("till/1.0", name="till")(object())).identity, tills["a"])
 
 
 if __name__ == "__main__":

@@ -435,7 +435,7 @@ class ChangingServers(NodeTest):
 
     async def test_the_doctor_names_a_server_without_fsync(self):
         await self.machine(self.enterContext(postgres.Server(fsync="off")).url())
-        self.assertIn("without fsync", await self.a.shell("node", "doctor", "--strict", fails=True))
+        self.assertRegex(await self.a.shell("node", "doctor"), "!! +mirror .* without fsync")
 
     async def test_no_commit_scans_the_dead_versions_of_the_head(self):
         server = self.enterContext(postgres.Server())
