@@ -30,7 +30,7 @@ std::shared_ptr<quorum_run> quorum_run::start(const node_core& core, const caf::
                                               quorum_request request, reader read, ending end) {
   auto run = std::make_shared<quorum_run>(core, dynamic_cast<caf::scheduled_actor&>(*actor->get()), std::move(request),
                                           std::move(read), std::move(end));
-  run_when_committed([actor, run] { run_in(actor, [run] { run->begin(); }); });
+  run_when_committed([actor, run] { run_in(actor, with_present_cause([run] { run->begin(); })); });
   return run;
 }
 
@@ -75,6 +75,8 @@ void quorum_run::take(const answer& a) {
   const auto place = a.token - 1;
   const auto& member = request_.group.members().at(place);
   if (!end_) return;
+  if (auto* watcher = engine_watcher::current; watcher && request_.is_of_program)
+    watcher->gives_outcome(request_.source, a.id);
   if (!a.fault) return read_(*this, member, split_call(a.body.view()).arguments);
   if (services_->now_ms() >= deadline_ms_) return finish(tally_.at_deadline());
   const error why{a.fault->code, a.fault->detail};

@@ -37,8 +37,6 @@ async def main(role, name):
             await node.remote(clerk).write(reader.identity)
         elif role == "durable":
             await node.durable_engine("miller/1.0", name=name)(Blocking)
-        elif role == "publisher":
-            await node.publish(name, "x" * 300_000)
         else:
             engine = await node.engine("miller/1.0", name=name)(Blocking() if role == "blocking" else Waiting())
         print(flush=True)
@@ -118,30 +116,24 @@ class Findings(Case):
         for name, topic in itertools.product((self.hub, self.deaf), topics):
             self.until(lambda: (shown := ask(name, command="topic_show", topic=topic))["joined"] and shown["eager"])
 
-    def lag_topics(self):
-        """One topic waits for the body of a large event, and the other for an event that was lost."""
-        rules = {"hanse.topics": 1, "blocks": 2}
-
-        def lose(node, protocol, length_ms=600_000):
-            return ask(node, command="inject", kind="messages", do="loss", protocol=protocol, length_ms=length_ms, rule=rules[protocol])
+    def lag_topic(self):
+        """The topic waits for an event that was lost."""
+        def lose(node, length_ms=600_000):
+            return ask(node, command="inject", kind="messages", do="loss", protocol="hanse.topics", length_ms=length_ms, rule=1)
 
         def seen(topic, key):
             return ask(self.deaf, command="topic_show", topic=topic)[key]
         self.on(self.hub, "pub", "news", "--body", "[1]")
         self.until(lambda: seen("news", "delivered"))
-        lose(self.deaf, "blocks")
-        self.run_program(self.hub, "publisher", "films")
-        self.until(lambda: seen("films", "delivered"))
-        lose(self.deaf, "hanse.topics")  # so it cannot ask for the event
-        lose(self.hub, "hanse.topics")
+        lose(self.deaf)  # so it cannot ask for the event
+        lose(self.hub)
         self.on(self.hub, "pub", "news", "--body", "[2]")
-        self.until(lambda: lose(self.hub, "hanse.topics")["hits"])
+        self.until(lambda: lose(self.hub)["hits"])
         time.sleep(0.3)
-        lose(self.hub, "hanse.topics", 0)
+        lose(self.hub, 0)
         self.on(self.hub, "pub", "news", "--body", "[3]")
         self.until(lambda: seen("news", "pending"))
-        for topic in "films", "news":
-            self.faults[self.deaf, "topic", topic] = f"{topic} lags: 1 events wait", "See `hanse peers`"
+        self.faults[self.deaf, "topic", "news"] = "news lags: 1 events wait", "See `hanse peers`"
 
     def look(self):
         return json.loads(self.call(HANSE, "--json", "top", *WATCHED, "--interval", "0.2", status=None))["nodes"]
@@ -150,9 +142,9 @@ class Findings(Case):
         self.start_cluster(draw)
         self.trouble_engines(draw)
         troubled_at = time.monotonic()
-        self.share_topics("news", "films")
+        self.share_topics("news")
         time.sleep(max(0, troubled_at + 21 - time.monotonic()))  # an engine is stuck after 20 s
-        self.lag_topics()
+        self.lag_topic()
         time.sleep(3)  # a node keeps its findings so long
         found = faults_in((node["name"], node["findings"]) for node in self.look())
         self.assertEqual(set(found), set(self.faults))

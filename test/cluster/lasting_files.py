@@ -256,7 +256,7 @@ class LastingFiles(Case):
         self.join("b")
         self.on("b", "topic", "create", "--domain", "lab", "--name", "news")
         self.on("b", "pub", "news", "--stdin", input=json.dumps(["x" * 2_000_000]))
-        self.assertTrue(self.blocks_at("b"))
+        self.assertEqual(self.blocks_at("b"), [])
         self.on("b", "domain", "leave", "lab")
 
     def test_the_node_refuses_a_put_whose_replica_finds_no_room(self):

@@ -16,6 +16,7 @@ struct quorum_request {
   protocol_id protocol;
   shared_bytes arguments; ///< without a call header
   std::uint32_t timeout_ms = ttl_default_ms;
+  bool is_of_program = false; ///< the actor is not the engine, so a simulation does not see its steps
 };
 
 /// Both callbacks run in the actor, and so must `count`.

@@ -188,7 +188,7 @@ private:
   }
 
   void in_actor(std::function<void()> work) {
-    internal::run_in(caf::actor_cast<caf::strong_actor_ptr>(actor_), std::move(work));
+    internal::run_in(caf::actor_cast<caf::strong_actor_ptr>(actor_), internal::with_present_cause(std::move(work)));
   }
 
   expected<unit> take_quorum(call_of_program& call) {

@@ -15,7 +15,7 @@ void program_quorums::start(const caf::strong_actor_ptr& actor, const post& requ
   if (open_.size() >= client_calls_max || !open_.try_emplace(id, open_quorum{.needs_equal = wanted.equal}).second)
     return write_(answer_with(id, error{errc::queue_full, "too many quorums are open, or one with this id"}));
   const auto& m = request.message;
-  internal::quorum_request asked{m.source, *group, m.protocol, m.body, m.ttl_ms};
+  internal::quorum_request asked{m.source, *group, m.protocol, m.body, m.ttl_ms, true};
   if (wanted.certified)
     return operate::certify(host_, actor, std::move(asked), [this, id](const expected<evidence>& proof) {
       open_.erase(id);

@@ -99,7 +99,7 @@ def _value_of(results: list[Any]) -> Any:
 async def find_in_stack(link: Link, protocol: str, asker: str, may_be_asker: bool) -> Mapping[str, Any]:
     """Returns the one engine of the node's stack or configuration that speaks this protocol."""
     engines = [e for e in (await link.look("declared_engines"))["engines"] if may_be_asker or e["name"] != asker]
-    found = [e for e in engines if e["protocol"].partition("/")[0] == protocol.partition("/")[0]]
+    found: list[Line] = [e for e in engines if e["protocol"].partition("/")[0] == protocol.partition("/")[0]]
     if len(found) != 1:
         listed = "".join(f'; "{e["name"]}" speaks {e["protocol"]}' for e in engines)
         raise BadValue("bad_config", f'the engine "{asker}" needs one engine with the protocol {protocol}, but its node has '

@@ -13,7 +13,7 @@ on bob topic keep news >/dev/null
 for n in server ann bob; do until_says quiet names_no_log $n; done
 
 echo minutes >minutes.txt
-file=$(value "$(on ann --json put minutes.txt)" content)
+file=$(value "$(on ann --json put minutes.txt --replicas 0)" content)
 on bob node stop >/dev/null
 on ann pub news --body '[1]' >/dev/null
 doubt='it is not known here whether bob has caught up'

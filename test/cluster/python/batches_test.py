@@ -26,7 +26,7 @@ async def report(news: hanse.Topic, readings: list[float]) -> None:
 class InLab(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
-        self.node = await self.start(blocks={"quota_bytes": 100_000})
+        self.node = await self.start()
         self.lab = await self.node.create_domain("lab")
 
 
@@ -60,10 +60,10 @@ class Publishers(InLab):
     async def test_leaving_the_block_raises_a_refusal_and_no_later_event_is_published(self):
         async def publish():
             async with self.news.publisher() as self.publisher:
-                for value in 0, 1, os.urandom(300_000), 3:  # the large one finds no room
+                for value in 0, 1, os.urandom(4 << 20), 3:
                     await self.publisher.publish(value)
 
-        self.assertEqual((await self.error_of(publish())).code, "table_full")
+        self.assertEqual((await self.error_of(publish())).code, "too_long")
         self.assertEqual(self.publisher.published, 2)
         await self.news.publish("end")
         self.assertEqual(await take(self.events, 3), [0, 1, "end"])

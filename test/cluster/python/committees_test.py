@@ -3,10 +3,31 @@
 import asyncio
 import importlib.util
 import json
+import subprocess
+import sys
 import unittest
 
 import hanse
-from kit import NodeTest, wait_for
+from kit import PROGRAM, NodeTest, wait_for
+
+POLLSTER = """
+import asyncio, hanse
+
+class Pollster:
+    def price(self, caller):
+        return 5
+
+    async def poll(self, caller):
+        return len(await (await self.engine.committee("poll/1.0")).ask("price"))
+
+async def main():
+    async with hanse.connect() as node:
+        pollster = Pollster()
+        pollster.engine = await node.engine("poll/1.0", name="poll")(pollster)
+        await pollster.engine.serve()
+
+asyncio.run(main())
+"""
 
 
 class Oracle:
@@ -71,6 +92,16 @@ class Committees(NodeTest):
 
         await self.node.durable_engine("herald/1.0", name="herald")(Herald)
         await wait_for(lambda: self.oracles[2].heard == ["plain", "durable"])
+
+    async def test_the_story_of_a_failure_leads_through_a_quorum(self):
+        call = {"do": "call", "from": "n1", "to": "n1/poll", "protocol": "poll/1.0", "body": ["poll"], "expect": [4]}
+        files = {"stack.json": {"engines": [{"name": "poll", "command": [sys.executable, "-c", POLLSTER], "protocol": "poll/1.0"}]},
+                 "poll.json": {"nodes": [{"name": "n", "count": 4, "stack": {"file": "stack.json"}}], "steps": [call]}}
+        for name, content in files.items():
+            (self.folder / name).write_text(json.dumps(content))
+        told = await asyncio.to_thread(subprocess.run, [PROGRAM, "sim", "run", "poll.json", "--trace", "poll.html"], cwd=self.folder,
+                                       text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertRegex(told.stdout, r"(?s)sends price.*gets price\(\) from n1.*n1 gets reply to price: 5 from n")
 
     async def test_a_program_finds_the_engines_of_the_stack_in_its_nodes_configuration(self):
         (self.folder / "stack.json").write_text(json.dumps({"engines": [

@@ -186,7 +186,7 @@ engine: lots_api.LotsHandlers = Wrong()
         described = await self.shell("--json", "engine", "describe", "shelf")
         self.assertEqual(described.count('"fine (1)"'), 3)
         (self.folder / "older.json").write_text(described.replace('"fine (1)"', '"fine (1)", "rare (2)"'))
-        self.assertIn("rare (2) is gone", await self.shell("engine", "fits", self.folder / "older.json", "shelf", fails=True))
+        self.assertIn("rare (2) is gone", (await self.run_tool(*self.command("engine", "fits", "older.json", "shelf"))).stdout)
 
     async def test_text_of_a_description_never_becomes_code(self):
         evil = 'x"\nimport os; os._exit(3) # */ #error'

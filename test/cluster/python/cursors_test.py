@@ -192,12 +192,12 @@ class Cursors(NodeTest):
         self.assertEqual(await take(await self.news.subscribe(history=10), 1), [3])
 
     async def test_a_batch_that_is_published_in_part_fails_and_says_how_far_it_has_come(self):
-        full = await self.start("full", blocks={"quota_bytes": 100_000})
+        full = await self.start("full")
         plain = await (await full.create_domain("shed")).topic("plain")
         events = await plain.subscribe()
         reader, writer = await asyncio.open_unix_connection(self.folder / "full/data/control.sock")
         self.addCleanup(writer.close)
-        batch = [msgpack.packb(event).hex() for event in ([0], [1], [2, os.urandom(300_000)], [3])]  # the large one finds no room
+        batch = [msgpack.packb(event).hex() for event in ([0], [1], [2, os.urandom(4 << 20)], [3])]  # one is too long
         writer.write(json.dumps({"command": "topic_publish", "topic": "plain", "batch": batch}).encode() + b"\n")
         self.assertEqual(json.loads(await reader.readline()), {"done": False, "published": 2})
         self.assertEqual(json.loads(await reader.readline())["error"]["code"], "truncated")

@@ -1,6 +1,7 @@
 """A handler gets the types that it declares, or its caller gets an error. Engines describe these types.
 Usage: run.sh HANSE declared_test.py MIRROR_PLUGIN. HANSE_SEED repeats a run."""
 
+import asyncio
 import collections
 import dataclasses
 import decimal
@@ -8,6 +9,7 @@ import enum
 import json
 import os
 import random
+import subprocess
 import sys
 import types
 import typing
@@ -526,7 +528,8 @@ class Descriptions(NodeTest):
 
         await self.node.engine("till/1.0", name="older", handler_callers={"pay": {}})(Older)
         await self.node.engine("till/1.1", name="newer", handler_callers={"pay": {}})(Newer)
-        said = await self.shell("engine", "fits", "older", "newer", fails=True)
+        fits = self.command("engine", "fits", "older", "newer")
+        said = (await asyncio.to_thread(subprocess.run, fits, capture_output=True, text=True)).stdout
         for misfit in '"payer" has moved', "'cash' is gone", "only some values are left at /arguments/4":
             self.assertIn(misfit, said)
 
