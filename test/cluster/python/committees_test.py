@@ -95,8 +95,9 @@ class Committees(NodeTest):
 
     async def test_the_story_of_a_failure_leads_through_a_quorum(self):
         call = {"do": "call", "from": "n1", "to": "n1/poll", "protocol": "poll/1.0", "body": ["poll"], "expect": [4]}
-        files = {"stack.json": {"engines": [{"name": "poll", "command": [sys.executable, "-c", POLLSTER], "protocol": "poll/1.0"}]},
-                 "poll.json": {"nodes": [{"name": "n", "count": 4, "stack": {"file": "stack.json"}}], "steps": [call]}}
+        files = {"stack.json": {"engines": [{"name": "poll", "command": [sys.executable, "poll.py"], "protocol": "poll/1.0"}]},
+                 "poll.json": {"nodes": [{"name": "n", "count": 4, "stack": {"file": "stack.json"}}], "steps": [{"do": "add"}, call]}}
+        (self.folder / "poll.py").write_text(POLLSTER)
         for name, content in files.items():
             (self.folder / name).write_text(json.dumps(content))
         told = await asyncio.to_thread(subprocess.run, [PROGRAM, "sim", "run", "poll.json", "--trace", "poll.html"], cwd=self.folder,

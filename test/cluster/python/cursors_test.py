@@ -191,7 +191,7 @@ class Cursors(NodeTest):
         await self.publish(3, 4)
         self.assertEqual(await take(await self.news.subscribe(history=10), 1), [3])
 
-    async def test_a_batch_that_is_published_in_part_fails_and_says_how_far_it_has_come(self):
+    async def test_a_batch_with_an_event_that_is_too_long_is_refused_whole(self):
         full = await self.start("full")
         plain = await (await full.create_domain("shed")).topic("plain")
         events = await plain.subscribe()
@@ -199,10 +199,9 @@ class Cursors(NodeTest):
         self.addCleanup(writer.close)
         batch = [msgpack.packb(event).hex() for event in ([0], [1], [2, os.urandom(4 << 20)], [3])]  # one is too long
         writer.write(json.dumps({"command": "topic_publish", "topic": "plain", "batch": batch}).encode() + b"\n")
-        self.assertEqual(json.loads(await reader.readline()), {"done": False, "published": 2})
-        self.assertEqual(json.loads(await reader.readline())["error"]["code"], "truncated")
+        self.assertIn("batch[2]: too_long", json.loads(await reader.readline())["error"]["detail"])
         await plain.publish("end")
-        self.assertEqual(await take(events, 3), [0, 1, "end"])
+        self.assertEqual(await take(events, 1), ["end"])
 
     async def test_the_shell_sends_only_the_rest_of_a_batch_again(self):
         published = []
