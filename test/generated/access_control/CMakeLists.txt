@@ -4,7 +4,7 @@ if(NOT TARGET hanse_runtime)
 endif()
 hanse_generator(generated_access_control SOURCES engine.cpp checker.cpp generator.cpp outsider.cpp plan.cpp town.cpp USES hanse_runtime nlohmann_json::nlohmann_json)
 set_source_files_properties(engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON) # it takes as long as all others
-add_test(NAME generated_access_control COMMAND generated_access_control 50 1)
+add_test(NAME generated_access_control COMMAND generated_access_control $<IF:${HANSE_UNOPTIMISED},25,50> 1)
 add_test(NAME generated_access_control_harmless COMMAND generated_access_control --harmless 8 1)
 add_test(NAME generated_access_control_unused_handles COMMAND generated_access_control 1 15815117379097) # a chain of replies makes a handle at each hop
 add_test(NAME generated_access_control_after_sleep COMMAND generated_access_control 1 1799154943127) # reliable calls wait for new ids

@@ -1,6 +1,6 @@
 # Generated payments between durable engines, under a subset of the features and faults.
 hanse_generator(generated_durable_engines SOURCES bank.cpp features.cpp checker.cpp generator.cpp)
-add_test(NAME generated_durable_engines COMMAND generated_durable_engines 30 1)
+add_test(NAME generated_durable_engines COMMAND generated_durable_engines $<IF:${HANSE_UNOPTIMISED},15,30> 1)
 set_tests_properties(generated_durable_engines PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 60)
 foreach(seed IN ITEMS
     2806968941345 # a node has no room for the pieces of its own message

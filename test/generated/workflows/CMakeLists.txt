@@ -1,6 +1,6 @@
 # Generated workflows of durable objects: in the simulator, in both languages, and with real processes.
 hanse_generator(generated_workflows SOURCES generator.cpp)
-add_test(NAME generated_workflows COMMAND generated_workflows 40 1)
+add_test(NAME generated_workflows COMMAND generated_workflows $<IF:${HANSE_UNOPTIMISED},20,40> 1)
 add_test(NAME generated_workflows_quick_changes COMMAND generated_workflows 1 1798831979559) # one spread follows another at once
 add_test(NAME generated_workflows_kept_notice COMMAND generated_workflows 1 700296) # a notice waits behind its question
 set_tests_properties(generated_workflows generated_workflows_quick_changes generated_workflows_kept_notice
