@@ -8,7 +8,6 @@ import subprocess
 import threading
 import time
 import unittest.mock
-import unittest.mock
 
 import hanse
 from kit import PROGRAM, NodeTest, wait_for
