@@ -1,5 +1,5 @@
 // Committees: typed sets of engines, which an engine broadcasts to and asks for a quorum.
-// docs/guide/composing.md explains them.
+// docs/guide/composing.md explains committees.
 #pragma once
 
 #include "hanse/actors/signed.hpp"
@@ -25,7 +25,8 @@ struct results_as<unit> {
   static expected<unit> read(byte_view) { return ok(); }
 };
 
-/// Returns the group in which any `count` of these members are enough. Throws std::invalid_argument.
+/// Returns a group that has the members of `group`, and whose quorum is any `count` of them. Throws
+/// std::invalid_argument.
 signer_group any_of(std::size_t count, const signer_group& group);
 
 } // namespace internal

@@ -319,7 +319,7 @@ using topic_actor = caf::typed_actor<
     // topic, writer, such events; answers like the domain_actor
     caf::result<std::vector<bytes>>(learn_atom, identity, identity, std::vector<bytes>),
     caf::result<void>(learn_atom, identity, std::string), // how far the writer's logs reach
-    // a domain that this node leaves, and its heirs; answers how many events none of them has yet
+    // a domain that this node leaves, and its custodians; answers how many events none of them has yet
     caf::result<uint64_t>(flush_atom, identity, std::vector<peer_info>),
     caf::result<void>(check_domains_atom),                 //
     caf::result<void>(report_trees_atom),                  //

@@ -28,14 +28,14 @@ std::string shown_name_of(const topic_report& topic) {
   return advert.name.empty() ? to_short_string(advert.topic) : advert.name;
 }
 
-std::vector<peer_info> heirs_among(std::vector<domain_member> members, const std::vector<peer_info>& peers) {
+std::vector<peer_info> custodians_among(std::vector<domain_member> members, const std::vector<peer_info>& peers) {
   std::ranges::stable_partition(members, &domain_member::online);
-  std::vector<peer_info> heirs;
+  std::vector<peer_info> custodians;
   for (const auto& m : members)
     if (const auto peer = std::ranges::find(peers, m.view.member, &peer_info::id);
         peer != peers.end() && has_lasting_disk(*peer))
-      heirs.push_back(*peer);
-  return heirs;
+      custodians.push_back(*peer);
+  return custodians;
 }
 
 std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& replica, const identity& self,

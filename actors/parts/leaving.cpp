@@ -76,10 +76,10 @@ struct leaving_check {
   domain_report domain;
   time_ms end_ms = 0;
   finish<left_behind> done;
-  std::vector<peer_info> peers = {}, heirs = {};
+  std::vector<peer_info> peers = {}, custodians = {};
   std::set<identity> online = {};
   left_behind left = {};
-  std::uint64_t awaited_events = 0; ///< that an heir, or a log replica which is online, has yet to confirm
+  std::uint64_t awaited_events = 0; ///< that a custodian, or a log replica which is online, has yet to confirm
   time_ms confirmed_ms = 0;         ///< when that number has last changed
 };
 
@@ -131,21 +131,21 @@ void check_files(const operation& op, const std::shared_ptr<leaving_check>& chec
 }
 
 void check_events(const operation& op, const std::shared_ptr<leaving_check>& check, const std::function<void()>& then) {
-  const auto judge = [=](std::uint64_t without_heir, const std::vector<topic_report>& topics) {
+  const auto judge = [=](std::uint64_t untransferred, const std::vector<topic_report>& topics) {
     const auto now = op.core().services->now_ms();
-    const auto awaited = list_events(*check, op.core().services->self, topics) + without_heir;
-    if (without_heir != 0)
+    const auto awaited = list_events(*check, op.core().services->self, topics) + untransferred;
+    if (untransferred != 0)
       check->left.events.push_back(
-          std::format("this node may have the only copy of {} events, which {} could not take over", without_heir,
-                      shown_names_of({check->heirs.front().id}, check->peers)));
+          std::format("this node may have the only copy of {} events, which {} could not take over", untransferred,
+                      shown_names_of({check->custodians.front().id}, check->peers)));
     if (std::exchange(check->awaited_events, awaited) != awaited) check->confirmed_ms = now;
     if (awaited == 0 || now >= std::min(check->end_ms, check->confirmed_ms + confirmation_silence_ms)) return then();
     op.self->run_delayed(confirmation_poll_pause, [=] { check_events(op, check, then); });
   };
-  op.ask<std::uint64_t>(op.actors().topics, std::tuple{flush_atom_v, check->domain.domain, check->heirs},
-                        [=](std::uint64_t without_heir) {
+  op.ask<std::uint64_t>(op.actors().topics, std::tuple{flush_atom_v, check->domain.domain, check->custodians},
+                        [=](std::uint64_t untransferred) {
                           op.ask<std::vector<topic_report>>(op.actors().topics, std::tuple{list_atom_v},
-                                                            std::bind_front(judge, without_heir));
+                                                            std::bind_front(judge, untransferred));
                         });
 }
 
@@ -157,7 +157,7 @@ void look_at_members(const operation& op, const std::shared_ptr<leaving_check>& 
                                        [=](const std::vector<domain_member>& members) {
                                          for (const auto& m : members)
                                            if (m.online) check->online.insert(m.view.member);
-                                         check->heirs = heirs_among(members, check->peers);
+                                         check->custodians = custodians_among(members, check->peers);
                                          then();
                                        });
   });

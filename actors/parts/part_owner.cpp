@@ -200,7 +200,7 @@ void part_owner::stop_topics() {
     has_stopped_ = true;
   }
   if (const auto running = blocks()) (void)ask<unit>(*core_, running->handle(), flush_atom_v, copies_at_stop_ms);
-  if (!is_lasting_ && topics_) (void)name_heirs(); // the topics log the events that they cannot hand over
+  if (!is_lasting_ && topics_) (void)name_custodians(); // the topics log the events that they cannot hand over
   const auto left = is_temporary_ && topics_ ? domains_to_leave() : std::set<identity>{};
   end_part(*core_, topics_);
   if (!left || left->empty()) return;
@@ -210,14 +210,14 @@ void part_owner::stop_topics() {
   (void)domains_->summaries();
 }
 
-expected<unit> part_owner::name_heirs() {
+expected<unit> part_owner::name_custodians() {
   HANSE_TRY(const auto domains, domains_->summaries());
   HANSE_TRY(const auto peers, ask<std::vector<peer_info>>(*core_, core_->router, list_peers_atom_v));
   for (const auto& d : domains) {
     if (d.role != domain_role::member) continue;
     HANSE_TRY(auto members, domains_->members(d.domain));
-    HANSE_CHECK(
-        ask<std::uint64_t>(*core_, topics_->handle(), flush_atom_v, d.domain, heirs_among(std::move(members), peers)));
+    HANSE_CHECK(ask<std::uint64_t>(*core_, topics_->handle(), flush_atom_v, d.domain,
+                                   custodians_among(std::move(members), peers)));
   }
   return ok();
 }

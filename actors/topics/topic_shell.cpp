@@ -106,8 +106,8 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](learn_atom, const identity& author, const std::string& holdings) {
         return once_stored(take_holdings(author, holdings));
       },
-      [this](flush_atom, const identity& domain, const std::vector<peer_info>& heirs) {
-        return bequeath(domain, heirs);
+      [this](flush_atom, const identity& domain, const std::vector<peer_info>& custodians) {
+        return transfer_custody(domain, custodians);
       },
       [this](check_domains_atom) { domains_changed(); },
       [this](report_trees_atom) { tell_trees(); },
@@ -276,19 +276,19 @@ void topic_shell::stop() {
   hand_over(now() + topic_hand_over_ms, UINT64_MAX);
 }
 
-std::uint64_t topic_shell::bequeath(const identity& domain, const std::vector<peer_info>& heirs) {
-  const std::vector<identity> nodes{std::from_range, heirs | std::views::transform(&peer_info::id)};
-  if (!memory_.outlives_node) heirs_[domain] = nodes;
+std::uint64_t topic_shell::transfer_custody(const identity& domain, const std::vector<peer_info>& custodians) {
+  const std::vector<identity> nodes{std::from_range, custodians | std::views::transform(&peer_info::id)};
+  if (!memory_.outlives_node) custodians_[domain] = nodes;
   flush();
   finish_burst();
-  return logs_.bequeath(domain, nodes, now());
+  return logs_.transfer_custody(domain, nodes, now());
 }
 
-/// `unconfirmed` is what the heirs lacked at the last look.
+/// `unconfirmed` is what the custodians lacked at the last look.
 void topic_shell::hand_over(time_ms until, std::uint64_t unconfirmed) {
   const bool awaits_receipt = logs_.hand_over(now());
   const auto before = std::exchange(unconfirmed, 0);
-  for (const auto& [domain, heirs] : heirs_) unconfirmed += logs_.bequeath(domain, heirs, now());
+  for (const auto& [domain, custodians] : custodians_) unconfirmed += logs_.transfer_custody(domain, custodians, now());
   if (unconfirmed < before) until = now() + topic_hand_over_ms;
   flush();
   std::uint64_t events = publishing_.waiting();

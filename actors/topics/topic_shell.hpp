@@ -221,7 +221,7 @@ private:
   void forget(const topic_advert& advert);
   void ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then = {});
   void stop();
-  std::uint64_t bequeath(const identity& domain, const std::vector<peer_info>& heirs);
+  std::uint64_t transfer_custody(const identity& domain, const std::vector<peer_info>& custodians);
   void hand_over(time_ms until, std::uint64_t unconfirmed);
   void known(const signed_topic_advert& advert);
   void domains_changed();
@@ -293,7 +293,7 @@ private:
   std::shared_ptr<topic_machine> machine_;
   topic_memory memory_;
   /// By domain. The stop of a node without a lasting disk waits for them.
-  std::map<identity, std::vector<identity>> heirs_;
+  std::map<identity, std::vector<identity>> custodians_;
 
   std::set<identity> in_; ///< domains that the machine knows
   std::map<identity, domain_settings> settings_;

@@ -4,7 +4,8 @@
 #include <hanse/engine.hpp>
 
 // [interfaces]
-/// Brings commands into an order that is the same at all nodes. It may lose a command, or order it twice.
+/// Brings commands into an order that is the same at all nodes. A change of leader can lose a
+/// command, so the sender repeats the command, and the consumer skips copies.
 struct ordering {
   static constexpr auto protocol = "ordering/1.0";
   void order(const std::string& command);

@@ -15,7 +15,7 @@ constexpr time_ms partition_pause_ms = 10'000, partition_watch_ms = 300'000;
 constexpr std::size_t announced_heads_max = 4, announced_to_max = 2;
 constexpr std::size_t copied_events_max = 1024; ///< a tail that is further behind may skip
 constexpr time_ms receipt_pause_ms = 2;
-constexpr time_ms heir_patience_ms = 1000; ///< then the next heir is asked
+constexpr time_ms custodian_patience_ms = 1000; ///< then the next custodian is asked
 constexpr std::size_t ahead_watermarks_max = 16;
 constexpr std::size_t first_partners_max = 3;
 constexpr std::size_t deferred_asks_max = 64;
@@ -126,9 +126,9 @@ void kept_topic::ask_longest_replicas(time_ms now) {
 }
 
 std::vector<chain_key> kept_topic::wanted_receipts(const identity& from) const {
-  if (from == bequest_.heir && !bequest_.open.empty())
+  if (from == custody_.custodian && !custody_.open.empty())
     return {std::from_range,
-            bequest_.open | std::views::take(log_receipts_max / 2) | std::views::transform(&chain_mark::chain)};
+            custody_.open | std::views::take(log_receipts_max / 2) | std::views::transform(&chain_mark::chain)};
   const bool asks_any_log = publishing_.awaits_receipts(*log_) || context_.peers.replicas.empty();
   auto chains = asks_any_log ? publishing_.open_chains() : log_->unsafe_chains(log_receipts_max);
   const auto add = [&chains](const chain_key& chain) {
@@ -153,23 +153,23 @@ bool kept_topic::hand_over(time_ms now) {
   return !peers.has_joined && !context_.host.has_disk;
 }
 
-/// A lasting node also passes on the events of former members, which it may have inherited itself.
-std::uint64_t kept_topic::bequeath(std::vector<identity> heirs, time_ms now) {
+/// A lasting node also passes on the events of former members, of which it may have taken custody.
+std::uint64_t kept_topic::transfer_custody(std::vector<identity> custodians, time_ms now) {
   const auto& host = context_.host;
-  auto& [heir, heard_ms, confirmed, open] = bequest_;
+  auto& [custodian, heard_ms, confirmed, open] = custody_;
   open = log_->own_tops([&host](const identity& publisher) { return host.has_disk && host.has_departed(publisher); });
   std::erase_if(open, [&](const chain_mark& top) { return top.seq <= confirmed.mark_of(top.chain); });
-  if (heirs.empty() || !context_.peers.replicas.empty()) open.clear();
+  if (custodians.empty() || !context_.peers.replicas.empty()) open.clear();
   if (open.empty()) return 0;
   const auto is_near = [this](const identity& node) { return std::ranges::contains(context_.peers.near, node); };
-  std::ranges::stable_partition(heirs, is_near); // these probably have the events already
-  if (!heir || now >= heard_ms + heir_patience_ms) {
-    const auto last = std::ranges::find(heirs, heir);
-    heir = last == heirs.end() || last + 1 == heirs.end() ? heirs.front() : last[1];
+  std::ranges::stable_partition(custodians, is_near); // these probably have the events already
+  if (!custodian || now >= heard_ms + custodian_patience_ms) {
+    const auto last = std::ranges::find(custodians, custodian);
+    custodian = last == custodians.end() || last + 1 == custodians.end() ? custodians.front() : last[1];
     heard_ms = now;
   }
-  context_.send(heir, log_bequest{open.front()});
-  fetch_.wake(heir, now);
+  context_.send(custodian, log_custody_request{open.front()});
+  fetch_.wake(custodian, now);
   std::uint64_t events = 0;
   for (const auto& top : open) events += top.seq - confirmed.mark_of(top.chain);
   return events;
@@ -240,9 +240,9 @@ void kept_topic::reconcile(time_ms now) {
   for (const auto& gap : fetch_.gaps(log_->tops(), {}, now)) append_gap(gap, now);
   if (const auto next = fetch_.next(now)) {
     auto ask = fetch_.ask(next->second, log_->tops());
-    const bool inherits = testators_.contains(next->first);
-    if (is_full() || (peers.is_unused && !peers.retention && !inherits)) ask.page_bytes = 0;
-    ask.may_skip = may_skip_ && !inherits && !needs_all_events(peers, readers_) && ask.page_bytes != 0;
+    const bool takes_custody = custody_for_.contains(next->first);
+    if (is_full() || (peers.is_unused && !peers.retention && !takes_custody)) ask.page_bytes = 0;
+    ask.may_skip = may_skip_ && !takes_custody && !needs_all_events(peers, readers_) && ask.page_bytes != 0;
     // The offer grows with each request. If it grew with each event, it would never end in a busy topic.
     if (is_offering()) offer_unconfirmed();
     ask.receipts = wanted_receipts(next->first);
@@ -317,10 +317,10 @@ void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
   const bool is_replica = answer.medium == log_medium::replica && context_.peers.retention_of(from);
   take_receipts(from, answer);
   for (const auto& [chain, seq] : answer.receipts) {
-    if (from != bequest_.heir || seq <= bequest_.confirmed.mark_of(chain) || !log_->tops().marks.contains(chain))
+    if (from != custody_.custodian || seq <= custody_.confirmed.mark_of(chain) || !log_->tops().marks.contains(chain))
       continue;
-    bequest_.confirmed.pass(chain, seq);
-    bequest_.heard_ms = now;
+    custody_.confirmed.pass(chain, seq);
+    custody_.heard_ms = now;
   }
   if (!answer.receipts.empty()) receipt_ms_ = std::min(receipt_ms_, now + receipt_pause_ms);
   if (answer.is_skip) return skip(from, answer.page.obstacles, now);
@@ -343,9 +343,9 @@ void kept_topic::take(const identity& from, const log_notice& notice, time_ms no
   repair_.note_new_events(from, now);
 }
 
-void kept_topic::take(const identity& from, const log_bequest& offered, time_ms now) {
+void kept_topic::take(const identity& from, const log_custody_request& offered, time_ms now) {
   if (offered.watermark.seq <= log_->tops().mark_of(offered.watermark.chain)) return;
-  testators_.insert(from);
+  custody_for_.insert(from);
   fetch_.add(from, now);
 }
 

@@ -116,7 +116,7 @@ constexpr auto log_message_fields = overloaded{
       f(m.ticket.reader, m.ticket.number, m.is_known, cursor_field(m.start));
     },
     [](is<log_notice> auto& m, const auto& f) { chain_mark_fields(m.watermark, f); },
-    [](is<log_bequest> auto& m, const auto& f) { chain_mark_fields(m.watermark, f); },
+    [](is<log_custody_request> auto& m, const auto& f) { chain_mark_fields(m.watermark, f); },
 };
 
 constexpr auto check_log_message = overloaded{

@@ -251,11 +251,12 @@ bool node_logs::hand_over(time_ms now) {
   return waits;
 }
 
-std::uint64_t node_logs::bequeath(const identity& domain, const std::vector<identity>& heirs, time_ms now) {
+std::uint64_t node_logs::transfer_custody(const identity& domain, const std::vector<identity>& custodians,
+                                          time_ms now) {
   std::uint64_t events = 0;
   for (const auto& topic : machine().topics_of(domain)) {
-    if (heirs.empty() || !budget_.has_events(topic) || machine().is_removed(topic)) continue;
-    if (const auto log = touch_opened(topic, now)) events += (*log)->bequeath(heirs, now);
+    if (custodians.empty() || !budget_.has_events(topic) || machine().is_removed(topic)) continue;
+    if (const auto log = touch_opened(topic, now)) events += (*log)->transfer_custody(custodians, now);
   }
   return events;
 }

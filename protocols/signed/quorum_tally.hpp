@@ -15,8 +15,8 @@ public:
 
   explicit quorum_tally(signer_group group);
 
-  /// Takes a member's answer, or the reason why it will give none. Only its first one counts. Returns the verdict if
-  /// that is certain now.
+  /// Takes a member's answer, or the reason why the member will give no answer. Only the first call for each member
+  /// counts. Returns the verdict as soon as no further answer can change it.
   std::optional<verdict> count(const identity& member, const expected<digest>& answer);
 
   bool awaits(const identity& member) const { return silent_.contains(member); }

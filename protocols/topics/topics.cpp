@@ -433,7 +433,8 @@ expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader&
   const auto body = in.blob(codec_size_max);
   HANSE_CHECK(in.finish());
   const auto it = instances_.find(topic);
-  const bool is_known = it != instances_.end() || channel == topics_channel::log; // any member may inherit a log
+  const bool is_known =
+      it != instances_.end() || channel == topics_channel::log; // any member may take custody of a log
   if (!is_known || !adverts_.contains(topic)) return error{errc::not_found, "not in this topic"};
   if (channel == topics_channel::retired)
     return error{errc::unsupported_version, "the sender asks for an archive, so it is too old; upgrade it"};

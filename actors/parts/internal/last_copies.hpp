@@ -18,7 +18,7 @@ std::string shown_name_of(const topic_report& topic);
 bool is_carried_by(const domain_report& domain, const identity& of);
 
 /// Returns the other members that have a lasting disk, first those that are online.
-std::vector<peer_info> heirs_among(std::vector<domain_member> members, const std::vector<peer_info>& peers);
+std::vector<peer_info> custodians_among(std::vector<domain_member> members, const std::vector<peer_info>& peers);
 
 /// What this node knows about the events that only one log replica has.
 struct log_risk {

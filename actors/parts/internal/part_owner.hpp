@@ -69,7 +69,7 @@ public:
 private:
   friend std::shared_ptr<part_owner> parts_of(const node_core& core);
   expected<unit> start_parts();
-  expected<unit> name_heirs();
+  expected<unit> name_custodians();
   expected<std::set<identity>> domains_to_leave();
 
   std::shared_ptr<const node_core> core_;

@@ -90,7 +90,7 @@ private:
         return add(place, "the parameter " + older.at(i).dump() + " has moved; parameters keep their places");
   }
 
-  /// `newer` has the values of enums, by their places in the description of a handler.
+  /// Compares the enums of the older `handler` with `newer`, which maps the JSON pointer of each enum to its members.
   void choices(const std::string& place, const json& handler, const json& newer) {
     const auto& older = handler.at("choices");
     for (const auto& [pointer, now] : newer.items()) {

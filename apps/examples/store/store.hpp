@@ -1,5 +1,5 @@
 // A replicated store of numbers. Each node runs three engines: a mempool, an ordering engine and an executor.
-// docs/guide/composing.md explains them.
+// docs/guide/composing.md explains the three engines.
 #pragma once
 
 #include "../ordered.hpp"

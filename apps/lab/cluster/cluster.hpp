@@ -134,7 +134,7 @@ public:
 
   /// These do what the functions of sim::fault_runner with their names do, and wait for the effect. So `release` waits
   /// until the node is ready, unless another step still holds it down. `hold` fails with `not_found` if the node has
-  /// not started yet, or stays down. `split` needs a network that the platform controls.
+  /// not started yet, or is down for good. `split` works only if the platform controls the network between the nodes.
   expected<unit> hold(sim::outage kind, const std::string& node, step_scope& scope,
                       sim::holder by = sim::holder::lasting);
   expected<unit> release(sim::outage kind, const std::string& node, step_scope& scope,

@@ -37,8 +37,8 @@ public:
   /// Precondition: all nodes run. Errors: `bad_value`, `cancelled`, `timed_out`.
   virtual expected<sim::counts> conclude_work(step_scope& scope) = 0;
 
-  /// Lets these members enter the scenario's domain now, and waits until they agree. Precondition: the scenario
-  /// `is_judged`. Errors: `timed_out`, `cancelled`.
+  /// Lets these members enter the scenario's domain now, and waits until the members agree.
+  /// Precondition: `is_judged` is true for the scenario. Errors: `timed_out`, `cancelled`.
   virtual expected<judged_domain> open_domain(const std::vector<std::uint32_t>& /*members*/, step_scope&) {
     return error{errc::internal, "the work of this run has no domain of its own"};
   }

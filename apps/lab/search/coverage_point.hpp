@@ -1,4 +1,4 @@
-// What a search knows of the runs so far. coverage_points.hpp finds these points in the record of a run.
+// Coverage points, which tell a search what its runs have reached. coverage_points.hpp reads them from a run's record.
 #pragma once
 
 #include "hanse/lab/plan/plan.hpp"

@@ -267,7 +267,7 @@ expected<unit> leave_domain(const cluster_domain& domain, const std::string& nod
   return change_domain(node, request_message(domain_leave_request{.domain = domain.identity, .force = true}), w);
 }
 
-/// Only the domain changes, so that the load of a scenario goes on.
+/// The expelled member stays an added peer, so that the scenario's calls to that member go on.
 expected<unit> expel_member(const cluster_domain& domain, const std::string& node, const std::string& member,
                             step_work& w) {
   HANSE_TRY(const auto id, w.nodes.identity_of({member, ""}, w.scope));

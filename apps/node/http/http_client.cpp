@@ -26,11 +26,12 @@ void check(const error_code& failure) {
 
 /// Its functions throw, as those of the library do.
 struct http_client::link {
-  void connect(const std::string& authority, bool has_tls, steady_time deadline, const stop_event* stop) {
+  void connect(const std::string& authority, bool has_tls, std::chrono::seconds timeout, const stop_event* stop) {
     const auto colon = authority.ends_with(']') ? authority.npos : authority.rfind(':');
     auto host = authority.substr(0, colon);
     if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
     const auto port = colon != authority.npos ? authority.substr(colon + 1) : has_tls ? "443" : "80";
+    const auto deadline = steady_now() + timeout;
     tcp::socket connecting{context};
     error_code failure = asio::error::timed_out;
     asio::async_connect(connecting, tcp::resolver{context}.resolve(host, port),
@@ -38,10 +39,9 @@ struct http_client::link {
     while (!context.stopped() && steady_now() < deadline && !(stop && stop->is_set())) context.run_for(connect_step);
     check(failure);
     socket.emplace(std::move(connecting));
-    socket->deadline = deadline;
+    socket->silence_max = timeout;
     socket->stop = stop;
     if (has_tls) shake_hands(host);
-    socket->deadline = steady_time::max();
   }
 
   void shake_hands(const std::string& host) {
@@ -87,7 +87,7 @@ expected<http_response> http_client::send(const http_request& request, std::chro
                                           const stop_event* stop) try {
   if (!link_ || link_->is_closed()) {
     link_ = std::make_unique<link>();
-    link_->connect(authority_, has_tls_, steady_now() + timeout, stop);
+    link_->connect(authority_, has_tls_, timeout, stop);
   }
   link_->socket->silence_max = timeout;
   link_->socket->stop = stop;

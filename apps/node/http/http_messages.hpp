@@ -25,7 +25,7 @@ struct http_request {
 
   std::string_view path() const { return std::string_view{target}.substr(0, target.find('?')); }
 
-  /// Returns the decoded value of a parameter of the query, or nothing.
+  /// Returns the percent-decoded value of the query parameter `name`, or nothing if the target lacks that parameter.
   std::optional<std::string> parameter(std::string_view name) const;
 };
 

@@ -36,7 +36,9 @@ std::string origin_form(std::string target) {
 class connection {
 public:
   connection(tcp::socket accepted, const http_settings& settings, const http_handlers& handlers, const stop_event& stop)
-      : socket_(std::move(accepted)), settings_(settings), handlers_(handlers), stop_(stop) {}
+      : socket_(std::move(accepted)), settings_(settings), handlers_(handlers), stop_(stop) {
+    socket_.silence_max = body_timeout;
+  }
 
   void serve() {
     for (auto timeout = head_timeout; await_request(timeout); timeout = idle_timeout)

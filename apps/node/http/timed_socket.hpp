@@ -21,7 +21,7 @@ public:
     ignored = socket_.set_option(boost::asio::ip::tcp::no_delay{true}, ignored);
   }
 
-  std::chrono::seconds silence_max{30};      ///< a wait fails after so long without a byte
+  std::chrono::seconds silence_max{};        ///< a wait fails after so long without a byte
   steady_time deadline = steady_time::max(); ///< and at this time
   const stop_event* stop = nullptr;          ///< and as soon as this is set
 

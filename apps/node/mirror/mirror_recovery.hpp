@@ -13,9 +13,9 @@ struct recovered_node {
   mirror_server source = {};
 };
 
-/// Fences every other machine of this node, and rebuilds its data directory from the mirror. It can be repeated after
-/// an interruption. Errors: `bad_config`, `not_found` (the mirror is not whole), `in_doubt` (a silent server may have
-/// later commits), `already_exists` (the directory lacks nothing), and those of mirror_tables and database::open.
+/// Fences every other machine of this node, and rebuilds its data directory from the mirror. A recovery can be repeated
+/// after an interruption. Errors: `bad_config`, `not_found` (the mirror is not whole), `in_doubt` (a silent server may
+/// have later commits), `already_exists` (the directory lacks nothing), and those of mirror_tables and database::open.
 expected<recovered_node> recover_from_mirror(const node_config& config, const key_pair& key);
 
 /// Does the part of a recovery that follows once `db` has the mirror's records: it writes the folder `engines` and the

@@ -100,9 +100,10 @@ public:
   bool hand_over(time_ms now);
   std::uint64_t events_only_in_memory() const; ///< that were published here, and that a stop would lose
 
-  /// For a node that goes for good, in a topic without a replica: lets one of the `heirs` copy the events that other
-  /// members could get only here. Call it until it returns 0, the number of such events that no heir has confirmed.
-  std::uint64_t bequeath(std::vector<identity> heirs, time_ms now);
+  /// For a node that goes for good, in a topic without a replica: lets one of the `custodians` copy the events that
+  /// other members could get only here. Call it until it returns 0, the number of such events that no custodian has
+  /// confirmed.
+  std::uint64_t transfer_custody(std::vector<identity> custodians, time_ms now);
 
   /// Whether nothing waits for the disk or for a confirmation.
   bool is_idle() const;
@@ -126,10 +127,10 @@ private:
     time_ms at_ms = 0;            ///< what members have said before this time is out of date
     time_ms over_ms = UINT64_MAX; ///< when it stops waiting for further members
   };
-  struct bequest {
-    identity heir = {};
-    time_ms heard_ms = 0;              ///< when that heir was chosen, or has last confirmed more
-    topic_cursor confirmed = {};       ///< by any heir
+  struct custody_transfer {
+    identity custodian = {};
+    time_ms heard_ms = 0;              ///< when that custodian was chosen, or has last confirmed more
+    topic_cursor confirmed = {};       ///< by any custodian
     std::vector<chain_mark> open = {}; ///< the tops beyond that
   };
   struct served {
@@ -174,7 +175,7 @@ private:
   void take(const identity& from, const log_start_ask& ask, time_ms now);
   void take(const identity& from, log_start_answer answer, time_ms now) { readers_.take(from, std::move(answer), now); }
   void take(const identity& from, const log_notice& notice, time_ms now);
-  void take(const identity& from, const log_bequest& offered, time_ms now);
+  void take(const identity& from, const log_custody_request& offered, time_ms now);
   void answer(const identity& to, const log_ask& ask, time_ms now);
   served* allowance_of(const identity& node, time_ms now);
 
@@ -203,8 +204,8 @@ private:
   time_ms ahead_ms_ = UINT64_MAX;                     ///< when they are asked, unless the dissemination has brought it
   std::optional<std::pair<identity, chain_mark>> last_fetched_; ///< the last event that was fetched, and from whom
   time_ms notice_ms_ = 0;
-  bequest bequest_;
-  std::set<identity> testators_;         ///< the members whose logs this one copies although it is unused
+  custody_transfer custody_;
+  std::set<identity> custody_for_;       ///< the members whose logs this one copies although it is unused
   std::map<identity, log_ask> deferred_; ///< are answered after the next commit
   std::map<identity, served> served_;    ///< in this second
 };

@@ -65,11 +65,11 @@ struct log_notice {
 };
 
 /// The sender goes for good, and asks the receiver to copy its log, even if the receiver does not use the topic.
-struct log_bequest {
+struct log_custody_request {
   chain_mark watermark;
 };
 
-using log_message = std::variant<log_ask, log_answer, log_start_ask, log_start_answer, log_notice, log_bequest>;
+using log_message = std::variant<log_ask, log_answer, log_start_ask, log_start_answer, log_notice, log_custody_request>;
 
 bytes encode(const log_message& message);
 

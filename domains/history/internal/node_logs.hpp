@@ -84,8 +84,9 @@ public:
   /// For a node that stops. Returns whether it should wait for a replica.
   bool hand_over(time_ms now);
 
-  /// Calls kept_topic::bequeath for each log of the domain that has events, also a closed one, and returns the sum.
-  std::uint64_t bequeath(const identity& domain, const std::vector<identity>& heirs, time_ms now);
+  /// Calls kept_topic::transfer_custody for each log of the domain that has events, also a closed one, and returns the
+  /// sum.
+  std::uint64_t transfer_custody(const identity& domain, const std::vector<identity>& custodians, time_ms now);
   bool are_committed() const;
   std::uint64_t events_only_in_memory() const; ///< that were published here, and that no replica has
 

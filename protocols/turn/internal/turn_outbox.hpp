@@ -17,8 +17,9 @@
 // the asker's node, because a node can ask in the names of any number of engines. A node can also make the engine call
 // any number of destinations. Once it has caused more than its share, its messages leave a quarter to the others.
 //
-// Broadcasts take no share, so a turn never fails because of them. Each destination has a bound for them instead,
-// beyond which its oldest ones are dropped. A broadcast is no cause of later messages, and never becomes a dead letter.
+// A broadcast takes no share of the outbox, so no turn fails because of a broadcast. Instead, each destination has a
+// bound on its broadcasts, and beyond that bound the outbox drops the oldest. A broadcast is no cause of later
+// messages, and never becomes a dead letter.
 #pragma once
 
 #include "hanse/crypto/internal/assertions.hpp"

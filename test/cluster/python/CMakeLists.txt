@@ -19,7 +19,7 @@ hanse_python_test(deployed)
 hanse_python_test(ingress $<TARGET_FILE:python_mirror>)
 hanse_python_test(contracts $<TARGET_FILE:python_mirror> ${CMAKE_CXX_COMPILER} $<TARGET_PROPERTY:python_mirror,INCLUDE_DIRECTORIES>
   COMMAND_EXPAND_LISTS)
-hanse_python_test(heirs)
+hanse_python_test(custody)
 hanse_python_test(mirror)
 hanse_python_test(packing)
 hanse_python_test(senders)

@@ -26,7 +26,7 @@ public:
   std::vector<std::vector<sim::action>> deeds = {}; ///< for each call, those that could replace it
   std::optional<first_call> first = {};
 
-  /// Performs one call.
+  /// Performs the faults of one call of `run_with_random_faults`.
   static void run(world& w, sim::scenario s);
 
   /// Returns what the run has reached, from its picture. Precondition: `first`.

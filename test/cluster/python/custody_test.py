@@ -1,4 +1,4 @@
-"""Events outlive a publisher that goes for good, in a topic without a log replica. Usage: run.sh HANSE heirs_test.py"""
+"""Events outlive a publisher that goes for good, in a topic without a log replica. Usage: run.sh HANSE custody_test.py"""
 
 import asyncio
 import unittest
@@ -7,7 +7,7 @@ import hanse
 from kit import NodeTest
 
 
-class Heirs(NodeTest):
+class Custody(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
         self.lab = await (await self.start("a")).create_domain("lab")
