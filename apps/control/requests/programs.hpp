@@ -81,6 +81,16 @@ struct verdict_of_program {
   }
 };
 
+/// Asks for a value with the signature of the program's engine. The only result is the signed value.
+struct statement_of_program {
+  std::string type = {}, context = {};
+
+  void fields(field_list& f) {
+    f("type", type);
+    f("context", context);
+  }
+};
+
 struct call_of_program {
   std::uint64_t id = 0;
   std::string to = {}, protocol = {}; ///< texts, so that a wrong one fails only its call
@@ -90,6 +100,7 @@ struct call_of_program {
   std::optional<nlohmann::json> idempotency_key = {}; ///< any value, for the same reason
   std::optional<std::string> traceparent = {};
   std::optional<quorum_of_program> quorum = {};
+  std::optional<statement_of_program> sign = {};
 
   void fields(field_list& f) {
     f("id", id, "0 for a one-way message");
@@ -104,6 +115,7 @@ struct call_of_program {
     f("quorum", quorum,
       "asks [a quorum](committees.md#quorums) of the group `to`; the results are each member and a list of its "
       "results");
+    f("sign", sign, "the node signs the only argument with the engine's key, and sends nothing");
   }
 };
 

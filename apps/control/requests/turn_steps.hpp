@@ -276,6 +276,16 @@ struct random : plain_step {
   static constexpr const char* kind = "random";
 };
 
+struct sign : statement_of_program {
+  static constexpr const char* kind = "sign";
+  bytes msgpack = {};
+
+  void fields(field_list& f) {
+    statement_of_program::fields(f);
+    f("msgpack", msgpack, "a list of one value").required();
+  }
+};
+
 // Messages and dead letters.
 
 struct addressed_message {

@@ -15,7 +15,6 @@ ROUNDS = 8
 ROUND_SECONDS = 0.1
 
 PEERS = os.environ["HANSE_PEERS"].split()
-KEY = hanse.Key.load(os.environ["HANSE_KEY_FILE"])
 QUORUM = hanse.Group.quorum_of(PEERS)
 
 
@@ -67,7 +66,7 @@ class Replica:
             self.context.event("delivered", round=claim.round, value=claim.value)
 
     def _tell_all(self, handler: str, claim: Claim) -> None:
-        signed = KEY.sign(claim, type=handler, context=PROTOCOL)
+        signed = self.context.sign(claim, type=handler, context=PROTOCOL)
         for peer in PEERS:
             if peer != self.context.identity:
                 self.context.send(peer, PROTOCOL, handler, signed)

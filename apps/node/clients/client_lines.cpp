@@ -146,6 +146,20 @@ expected<bytes> answer_body(const key_pair& engine, const envelope& call, given_
   return signed_body;
 }
 
+expected<bytes> sign_for_program(const key_pair& engine, const statement_of_program& said, given_body value) {
+  HANSE_TRY(const auto body, body_of(std::move(value), message_size_max));
+  msgpack_reader in{body, message_size_max};
+  in.allow_arguments();
+  in.array_exactly(1);
+  const auto only = in.raw();
+  HANSE_CHECK(in.finish());
+  HANSE_TRY(const auto proof, evidence::sign(engine, {said.type, said.context, to_bytes(only)}));
+  msgpack_writer out;
+  out.array(1);
+  out.blob(proof.wire());
+  return std::move(out).take();
+}
+
 engine_announcement announcement_of(const node& n, const identity& engine) {
   engine_announcement made{engine};
   if (const auto address = n.address_of(engine)) made.address = *address;

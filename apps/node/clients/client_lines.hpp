@@ -108,6 +108,9 @@ expected<unit> join_trace(post& p, const std::string& traceparent, node_services
 /// Errors: those of body_of.
 expected<bytes> answer_body(const key_pair& engine, const envelope& call, given_body results);
 
+/// Signs the only value of a body. Returns a body with the signed value. Errors: those of body_of and evidence::sign.
+expected<bytes> sign_for_program(const key_pair& engine, const statement_of_program& said, given_body value);
+
 engine_announcement announcement_of(const node& n, const identity& engine);
 
 /// Tells the program which handlers have a rule, so that it can check that it still has them.

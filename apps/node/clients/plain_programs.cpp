@@ -183,8 +183,23 @@ private:
     for (auto& g : line.grants) HANSE_CHECK(port->grant(g.party, std::move(g.handlers)));
     calls_->take(line);
     for (const auto& verdict : line.verdicts) in_actor([this, verdict] { quorums_.take(verdict); });
-    for (auto& call : line.calls) HANSE_CHECK(call.quorum ? take_quorum(call) : take_call(call));
+    for (auto& call : line.calls)
+      HANSE_CHECK(call.sign ? take_statement(call) : call.quorum ? take_quorum(call) : take_call(call));
     return ok();
+  }
+
+  expected<unit> take_statement(call_of_program& call) {
+    if (call.id == 0) return error{errc::bad_value, "a call with \"sign\" needs an id"};
+    auto body = sign_for_program(port->key, *call.sign, std::move(call.arguments));
+    add_answer(body ? succeeded(call.id, *std::move(body)) : failed(call.id, fault_of(body.error())));
+    return ok();
+  }
+
+  static answer succeeded(std::uint64_t id, bytes results) {
+    answer done;
+    done.token = id;
+    done.body = shared_bytes{std::move(results)};
+    return done;
   }
 
   void in_actor(std::function<void()> work) {
@@ -234,10 +249,7 @@ private:
     if (id == 0) return;
     msgpack_writer nothing;
     nothing.array(0);
-    answer done;
-    done.token = id;
-    done.body = shared_bytes{std::move(nothing).take()};
-    add_answer(done);
+    add_answer(succeeded(id, std::move(nothing).take()));
   }
 
   expected<post> make_post(call_of_program& call) {

@@ -277,7 +277,7 @@ private:
   expected<unit> take(json& line) {
     static const auto known =
         table_of<steps::get, steps::scan, steps::put, steps::erase, steps::set_timer, steps::cancel_timer, steps::now,
-                 steps::random, steps::send, steps::on_given_up, steps::given_up, steps::send_again,
+                 steps::random, steps::sign, steps::send, steps::on_given_up, steps::given_up, steps::send_again,
                  steps::drop_given_up, steps::grant, steps::subscribe, steps::unsubscribe, steps::publish,
                  steps::domain_get, steps::domain_keys, steps::domain_set, steps::domain_erase, steps::event,
                  steps::commit, steps::abort, steps::open_object, steps::take_object, steps::close_object,
@@ -381,6 +381,11 @@ private:
     std::vector<random_read> values{{bytes(program_random_bytes)}};
     host_.services().random().fill(values.front().random);
     return values;
+  }
+
+  expected<std::vector<value_read>> perform(steps::sign step) {
+    HANSE_TRY(auto body, sign_for_program(port->key, step, {.msgpack = std::move(step.msgpack)}));
+    return std::vector<value_read>{{.msgpack = std::move(body)}};
   }
 
   expected<unit> perform(steps::put step) {

@@ -21,6 +21,7 @@ from .handlers import Unhandled, log_failure, outcome_of_raising, pack_answer, r
 from .objects import ObjectHandlers
 from .remotes import Receiver, Remote
 from .session import Session
+from .signed import Signed, request_to_sign
 from .topics import Gap, Topic
 from .turns import Turn, milliseconds, text_of
 from .values import ENVELOPE_BYTES_MAX, Identity, pack, pack_results, unpack, utf8
@@ -166,6 +167,12 @@ class Context:
     def now(self) -> float:
         """Returns the node's clock, in seconds since the Unix epoch. It never goes back, and it is virtual in a simulation."""
         return int(self._turn().ask({"do": "now"})[0]["ms"]) / 1000
+
+    def sign(self, value: Any, *, type: str, context: str) -> Signed:
+        """Like `Key.sign`, with the engine's own key. The node signs, so the program never has that key."""
+        labels, body = request_to_sign(value, type, context)
+        [answer] = self._turn().ask({"do": "sign", **labels, "msgpack": body})
+        return Signed(unpack(answer["msgpack"])[0])
 
     def set_timer(self, name: str, seconds: float, *message: Any) -> None:
         """Sends the engine this message once, after `seconds`, or when it next runs after that. The message begins with

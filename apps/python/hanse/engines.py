@@ -19,11 +19,12 @@ from .handlers import Handlers, log, log_failure, outcome_of_raising, pack_answe
 from .remotes import Receiver, Remote, Routes
 from .senders import Sender
 from .session import Session
-from .signed import Group
+from .signed import Group, Signed, request_to_sign
 from .tasks import HandlerTasks
-from .values import DESCRIPTION_PROTOCOL, Identity
+from .values import DESCRIPTION_PROTOCOL, Identity, unpack
 
 CLOSE_SECONDS = 5.0  # how long to wait for the node to end an engine
+SIGN_SECONDS = 30  # how long to wait for the node to sign a value
 PROTOCOLS_MAX = 63  # in an advert, beside the one that marks a durable engine
 
 _USUAL_RESULTS = frozenset({type(None), bool, int, float, str, bytes, list, tuple, dict})  # `isawaitable` is slow
@@ -111,6 +112,15 @@ class Engine:
         await self
         found = await find_in_stack(self._link, protocol, self.name, True)
         return Committee(self, protocol, Group.quorum_of({found["identity"], *found["peers"]}))
+
+    async def sign(self, value: Any, *, type: str, context: str) -> Signed:
+        """Like `Key.sign`, with the engine's own key. The node signs, so the program never has that key."""
+        if self._is_durable:
+            raise Error("permission_denied", "a durable engine signs in its handlers, with context.sign()")
+        labels, body = request_to_sign(value, type, context)
+        session = await self._connected()
+        answer = await session.call({"to": self.identity, "sign": labels, "msgpack": body, "timeout_ms": SIGN_SECONDS * 1000})
+        return Signed(unpack(answer["msgpack"])[0])
 
     def grant(self, party: str, handlers: Sequence[str]) -> None:
         """Lets an engine, or a node with all its engines, call these handlers although the default rule refuses it. Use it for

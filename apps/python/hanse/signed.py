@@ -20,6 +20,7 @@ import struct
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
+from . import unknown_fields
 from .errors import BadValue, Error
 from .values import Identity, msgpack, pack_results, unpack
 
@@ -230,12 +231,27 @@ def _as_in_cpp(value: Any) -> Any:
     if isinstance(value, enum.Enum):
         value = value.value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        value = [getattr(value, field.name) for field in dataclasses.fields(value)]
+        value = _fields_as_in_cpp(value)
     if isinstance(value, (list, tuple)):
         return tuple(map(_as_in_cpp, value))
     if isinstance(value, Mapping):
         return {_as_in_cpp(key): _as_in_cpp(item) for key, item in value.items()}
     return value + 0.0 if isinstance(value, float) else value
+
+
+def _fields_as_in_cpp(value: Any) -> list[Any] | dict[str, Any]:
+    """Unknown fields that have come by name have no places, so their struct is a map. C++ leaves an empty optional out of it."""
+    fields = unknown_fields.with_unknown(value, getattr(value, unknown_fields.ATTRIBUTE, None) or [])
+    for field in dataclasses.fields(value):
+        if isinstance(fields, dict) and field.default is None and fields[field.name] is None:
+            del fields[field.name]
+    return fields
+
+
+def request_to_sign(value: Any, type: str, context: str) -> tuple[dict[str, str], bytes]:
+    """Returns the labels and the body with which an engine asks its node for a signature."""
+    _check_labels(type, context)
+    return {"type": type, "context": context}, pack_results([_as_in_cpp(value)], VALUE_BYTES_MAX)
 
 
 def seal(value: Any, recipient: str | bytes, *, type: str, context: str) -> bytes:

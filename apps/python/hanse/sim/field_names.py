@@ -4,19 +4,24 @@ changed and signed again, and a picture shows the fields of messages."""
 from __future__ import annotations
 
 import dataclasses
+import functools
 import inspect
+import os
 from typing import Any
 
 from .. import kinds
 from ..declared import Signature
+from ..durable import Context
+from ..engines import Engine
 from ..handlers import Handlers, methods_of
-from ..signed import Key, Signed
+from ..signed import Key
 from .lockstep import simulator
 
 
 def install(is_faulty: bool, is_drawn: bool) -> None:
-    find_handlers, sign = Handlers.__init__, Key.sign
+    find_handlers = Handlers.__init__
     told: set[str | bytes] = set()  # types and seeds
+    own_key = functools.cache(lambda: Key.load(os.environ["HANSE_KEY_FILE"]))
 
     def tell_handlers(self: Handlers, state: Any, *more: Any, **options: Any) -> None:
         find_handlers(self, state, *more, **options)
@@ -27,17 +32,24 @@ def install(is_faulty: bool, is_drawn: bool) -> None:
                 declared = _declared_names(arguments, self._by_name[name].signature) if is_drawn else {}
                 simulator.tell(handler=name, arguments=arguments, **declared)
 
-    def tell_and_sign(self: Key, value: Any, *, type: str, context: str) -> Signed:
-        signed = sign(self, value, type=type, context=context)
-        if type not in told:
-            simulator.tell(signed=type, fields=_names_in(value))
-        if is_faulty and self.seed not in told:
-            simulator.tell(key=self.seed.hex())
-        told.update((type, self.seed))
-        return signed
+    def let_tell(made: type[Key | Engine | Context]) -> None:
+        sign: Any = made.sign
+
+        def tell_and_sign(self: Key | Engine | Context, value: Any, *, type: str, context: str) -> Any:
+            signed = sign(self, value, type=type, context=context)
+            if type not in told:
+                simulator.tell(signed=type, fields=_names_in(value))
+            told.add(type)
+            if is_faulty and (key := self if isinstance(self, Key) else own_key()).seed not in told:
+                simulator.tell(key=key.seed.hex())
+                told.add(key.seed)
+            return signed
+
+        setattr(made, "sign", tell_and_sign)
 
     setattr(Handlers, "__init__", tell_handlers)
-    setattr(Key, "sign", tell_and_sign)
+    for signer in Key, Engine, Context:
+        let_tell(signer)
 
 
 def _declared_names(arguments: tuple[str, ...], signature: Signature) -> dict[str, Any]:
