@@ -98,6 +98,20 @@ template <class T>
 concept has_enumerators = lists_enumerators<T> || (is_reflected<T> && std::is_enum_v<T>);
 
 template <class T>
+concept lists_enum_texts = requires(T x) { hanse_enum_texts(x); };
+
+/// Returns the text as which an enumerator travels, or an empty text if there is none.
+template <class T>
+std::string enum_text_at([[maybe_unused]] std::size_t place) {
+  if constexpr (lists_enum_texts<T>) {
+    constexpr auto texts = hanse_enum_texts(T{});
+    static_assert(texts.size() == enumerators_of<T>::get().values.size(), "give each enumerator one text");
+    if (place < texts.size()) return std::string{texts[place]};
+  }
+  return {};
+}
+
+template <class T>
   requires has_fields<T> || has_enumerators<T>
 struct late_name<T> : derived_name<T> {};
 
@@ -179,27 +193,34 @@ bool inspect(Inspector& f, T& x) {
   using namespace hanse::internal;
   constexpr auto all = enumerators_of<T>::get();
   const auto place_of = [&](T value) { return std::size_t(std::ranges::find(all.values, value) - all.values.begin()); };
-  const auto set_name = [&](const std::string& name) {
-    const auto named =
-        std::ranges::find(all.values, name, [&](T value) { return name_at(all.names, place_of(value)); });
-    if (named != all.values.end()) x = *named;
-    return named != all.values.end();
+  const auto name_for = [&](T value) { return std::string{name_at(all.names, place_of(value))}; };
+  const auto sent_for = [&](T value) {
+    if constexpr (lists_enum_texts<T>)
+      return enum_text_at<T>(place_of(value));
+    else
+      return std::to_underlying(value);
   };
-  const auto set_number = [&](std::underlying_type_t<T> number) {
-    x = static_cast<T>(number);
-    if constexpr (std::is_same_v<Inspector, deserializer>)
-      if (asks_for_shape(f)) { // it offers any number
-        for (const auto value : all.values)
-          note_choice(f, name_at(all.names, place_of(value)), static_cast<std::int64_t>(value));
-        return true;
-      }
-    return place_of(x) < all.values.size();
+  const auto set_by = [&](const auto& spell, const auto& given) {
+    const auto found = std::ranges::find(all.values, given, spell);
+    if (found != all.values.end()) x = *found;
+    return found != all.values.end();
   };
   if (f.has_human_readable_format())
-    return f.apply([&] { return std::string{name_at(all.names, place_of(x))}; }, set_name);
-  if constexpr (std::is_same_v<Inspector, deserializer>)
-    if (std::string name; read_enumerator(f, name)) return set_name(name);
-  return f.apply([&] { return std::to_underlying(x); }, set_number);
+    return f.apply([&] { return name_for(x); }, [&](const std::string& name) { return set_by(name_for, name); });
+  if constexpr (std::is_same_v<Inspector, deserializer>) {
+    if (asks_for_shape(f)) {
+      auto offered = sent_for(x);
+      if (!f.apply(offered)) return false;
+      for (const auto value : all.values)
+        note_choice(f, spelling_of<T>(), name_for(value), static_cast<std::int64_t>(value),
+                    enum_text_at<T>(place_of(value)));
+      set_by(sent_for, offered);
+      return true; // it offers any value
+    }
+    if (std::string name; !lists_enum_texts<T> && read_enumerator(f, name)) return set_by(name_for, name);
+  }
+  return f.apply([&] { return sent_for(x); },
+                 [&](const decltype(sent_for(x))& sent) { return set_by(sent_for, sent); });
 }
 
 } // namespace caf
@@ -230,4 +251,11 @@ bool inspect(Inspector& f, T& x) {
   [[maybe_unused]] constexpr auto hanse_enumerators(type) {                                                            \
     using enum type;                                                                                                   \
     return hanse::internal::enumerators{#__VA_ARGS__, std::array{__VA_ARGS__}};                                        \
+  }
+
+/// Lets an enum travel as these texts, like a `StrEnum` or a `Literal` of Python. It follows HANSE_ENUM, and has the
+/// same order: `HANSE_ENUM_TEXTS(grade, "plain", "extra fine")`.
+#define HANSE_ENUM_TEXTS(type, ...)                                                                                    \
+  [[maybe_unused]] constexpr auto hanse_enum_texts(type) {                                                             \
+    return std::to_array<std::string_view>({__VA_ARGS__});                                                             \
   }

@@ -86,8 +86,10 @@ msgpack_reader* reader_of(caf::deserializer& f) noexcept;
 bool note_shape(caf::deserializer& f, std::string_view kind);
 bool asks_for_shape(const caf::deserializer& f) noexcept;
 
-/// The last value that `f`, which asks for a shape, has offered is an enum with this member.
-void note_choice(caf::deserializer& f, std::string_view name, std::int64_t number);
+/// The last value that `f`, which asks for a shape, has offered is an enum with this member. `text` counts if the enum
+/// travels as text.
+void note_choice(caf::deserializer& f, std::string_view type, std::string_view name, std::int64_t number,
+                 std::string_view text);
 
 expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::serializer&)>& write,
                            bytes buffer = {});

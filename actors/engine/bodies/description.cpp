@@ -13,7 +13,6 @@
 #include <list>
 #include <nlohmann/json.hpp>
 #include <ranges>
-#include <set>
 
 // The node can discover the fallback of a number, a boolean, a text, an empty container, and a struct of these types.
 // For a struct inside a container or an optional, it discovers a fallback only if that equals the initial value of the
@@ -34,7 +33,7 @@ struct type_shape {
   std::string_view name;         ///< of a struct
   std::string_view label;        ///< of the field or the alternative that has this shape
   std::list<type_shape> parts;
-  std::set<std::string> choices; ///< the members of an enum
+  nlohmann::json choices; ///< the name and the members of an enum, or null
   bool is_optional = false;
   bool is_complete = false; ///< a struct whose last field was seen
   bool is_repeated = false; ///< a struct inside of itself
@@ -83,7 +82,18 @@ public:
     return true;
   }
 
-  void note_choice(std::string choice) { last_value_->choices.insert(std::move(choice)); }
+  void note_choice(std::string_view type, std::string_view name, std::int64_t number, std::string_view text) {
+    auto& s = *last_single_;
+    nlohmann::json value = number;
+    if (s.kind == "uint64") value = static_cast<std::uint64_t>(number);
+    if (s.kind == "bool") value = number != 0;
+    if (s.kind == "text") value = text;
+    auto& values = s.choices["values"];
+    if (std::count(values.begin(), values.end(), value) != 0) return; // of an earlier reading, or by another name
+    values.push_back(value);
+    s.choices["names"].push_back(name);
+    s.choices["enum"] = type;
+  }
 
   bool fetch_next_object_type(caf::type_id_t&) override { return false; }
   bool begin_object(caf::type_id_t type, string_view_type name) override {
@@ -139,6 +149,7 @@ public:
     auto& s = next();
     s.kind = "bool";
     s.offered = x;
+    last_single_ = &s;
     return true;
   }
   bool value(int8_t& x) override { return offer("int8", x); }
@@ -217,7 +228,7 @@ private:
 
   template <class T>
   bool offer(std::string_view kind, T& x) {
-    last_value_ = &next();
+    last_single_ = last_value_ = &next();
     last_value_->kind = kind;
     const int number = last_value_->sample == 1 ? 1 : 100;
     if constexpr (std::is_same_v<T, std::string>) {
@@ -233,7 +244,8 @@ private:
   shape_options options_;
   std::vector<const type_shape*> structs_;
   std::vector<open_shape> open_;
-  type_shape* last_value_ = nullptr;
+  type_shape* last_value_ = nullptr;  ///< the last number or text
+  type_shape* last_single_ = nullptr; ///< the same, or a later boolean
 };
 
 /// Makes the next reading offer no element for the containers in `s`, and forgets what earlier readings have offered.
@@ -368,7 +380,7 @@ nlohmann::json json_of_shape(const type_shape& s) {
 
 /// Adds the members of each enum, by its JSON pointer. `place` is that of `s`, as `json_of_shape` writes it.
 void add_choices(nlohmann::json& choices, const type_shape& s, const std::string& place) {
-  if (!s.choices.empty()) choices[place] = s.choices;
+  if (!s.choices.is_null()) choices[place] = s.choices;
   if (s.is_repeated) return;
   for (const auto& [i, part] : std::views::enumerate(s.parts))
     add_choices(choices, part,
@@ -406,8 +418,9 @@ bool internal::note_shape(caf::deserializer& f, std::string_view kind) {
   return asks_for_shape(f) && static_cast<shape_reader&>(f).single(kind);
 }
 
-void internal::note_choice(caf::deserializer& f, std::string_view name, std::int64_t number) {
-  static_cast<shape_reader&>(f).note_choice(std::format("{} ({})", name, number));
+void internal::note_choice(caf::deserializer& f, std::string_view type, std::string_view name, std::int64_t number,
+                           std::string_view text) {
+  static_cast<shape_reader&>(f).note_choice(type, name, number, text);
 }
 
 bool internal::asks_for_description(byte_view body) {
@@ -437,7 +450,11 @@ std::string internal::describe_handlers(std::span<const handler_types> handlers,
     for (std::size_t i = 0; !name_at(h.parameters, i).empty(); ++i)
       list.back()["parameters"].push_back(name_at(h.parameters, i));
     arguments.choices.update(results.choices);
-    if (!arguments.choices.empty()) list.back()["choices"] = arguments.choices;
+    list.back()["enums"] = arguments.choices;
+    for (const auto& [place, members] : arguments.choices.items())
+      for (std::size_t i = 0; i < members["names"].size(); ++i)
+        list.back()["choices"][place].push_back(
+            std::format("{} ({})", members["names"][i].get<std::string>(), members["values"][i].dump()));
     if (has_rule && has_rule(h)) list.back()["has_rule"] = true;
   }
   return nlohmann::json{{"handlers", list}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

@@ -185,7 +185,7 @@ class _Scope:
         if origin is typing.LiteralString:
             return kinds.SINGLE_VALUES[str]
         if origin is typing.Literal:
-            return kinds.Choice("literal", inner, functools.partial(_no_literal, inner))
+            return kinds.Choice(inner, functools.partial(_no_literal, inner))
         if origin is tuple and any(getattr(item, "__unpacked__", typing.get_origin(item) is typing.Unpack) for item in inner):
             return kinds.Items(tuple, ANY)
         if origin is tuple and declared not in (tuple, typing.Tuple) and inner[1:] != (...,):
@@ -240,7 +240,7 @@ def _forward(text: str) -> Any:
 def _kind_of_class(made: Any, given: tuple[Kind, ...]) -> Kind:
     """`given` has the arguments of a generic class."""
     if issubclass(made, enum.Enum):
-        return kinds.Choice(made.__name__, made.__members__.values(), functools.partial(_member, made), issubclass(made, enum.Flag))
+        return kinds.Choice(made.__members__.values(), functools.partial(_member, made), made)
     if dataclasses.is_dataclass(made):
         return _dataclass(made, lambda: _scopes_of(made, given))
     if issubclass(made, tuple) and hasattr(made, "_field_defaults"):

@@ -14,11 +14,16 @@ from .structs import Described
 def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signature], with_rules: Collection[str]) -> str:
     """Returns the answer to the request "?". `of_objects` has the methods that declare an object, if an operator asks."""
     continuations = [_describe(name, signature) for name, signature in of_objects.items() if name.startswith("_")]
-    states = [{"name": name, "type": key.state.shape(())} for name, signature in of_objects.items()
+    states = [_describe_state(name, key.state) for name, signature in of_objects.items()
               if isinstance(key := signature.arguments[0], ObjectKey)]
     ruled = {name: {"has_rule": True} for name in with_rules}
     return json.dumps({"handlers": [_describe(name, signature) | ruled.get(name, {}) for name, signature in handlers.items()],
                        **({"continuations": continuations} if continuations else {}), **({"states": states} if states else {})})
+
+
+def _describe_state(name: str, state: kinds.Kind) -> Described:
+    described: Described = {"name": name, "type": state.shape(())}
+    return described | {"enums": dict(_choices_in(described, ""))} | ({"nullable": True} if state.admits_none else {})
 
 
 def _describe(name: str, signature: Signature) -> Described:
@@ -28,23 +33,28 @@ def _describe(name: str, signature: Signature) -> Described:
     described: Described = {"name": name, "key": name, "arguments": arguments, "results": results}
     texts = [_text_of(shape) + "?" * (position >= len(arguments) - signature.defaults) for position, shape in enumerate(arguments)]
     described["parameters"] = signature.names
-    described["choices"] = dict(_choices_in({"arguments": arguments, "results": results}, ""))
     first = len(arguments) - len(signature.arguments)
     for key, declared, start in ("nullable_arguments", signature.arguments, first), ("nullable_results", _results_of(signature.result), 0):
         if positions := [position for position, kind in enumerate(declared, start) if kind.admits_none]:
             described[key] = positions
     if isinstance(signature.result, kinds.Items) and signature.result.make is tuple:
         described["results_vary"] = True
+    if isinstance(signature.result, kinds.NamedTuple):
+        described["result_names"] = list(signature.result.fields)
     if signature.defaults:
         described["defaults"] = signature.defaults
     if signature.rest:
         described["rest"] = signature.rest.shape(())
         texts.append(_text_of(described["rest"]) + "...")
+        if signature.rest.admits_none:
+            described["nullable_rest"] = True
+    described["enums"] = dict(_choices_in(described, ""))
+    described["choices"] = {pointer: list(map(repr, enum["values"])) for pointer, enum in described["enums"].items()}
     return described | {"text": f"({', '.join(texts)}) -> {_text_of({'tuple': results})}"}
 
 
-def _choices_in(shape: Any, pointer: str) -> Iterator[tuple[str, list[str]]]:
-    """Yields the place of each enum and each `Literal` as a JSON pointer, with its values."""
+def _choices_in(shape: Any, pointer: str) -> Iterator[tuple[str, Described]]:
+    """Yields the place of each enum and each `Literal` as a JSON pointer, with its members."""
     if isinstance(shape, kinds.ChoiceShape):
         yield pointer, shape.choices
     elif isinstance(shape, (dict, list)):

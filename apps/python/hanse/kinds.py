@@ -182,7 +182,7 @@ class Remade(Kind):
 class ChoiceShape(str):
     """The type of an enum's values. Its choices go elsewhere in a description, because readers expect a text here."""
 
-    choices: list[str]
+    choices: dict[str, Any]
 
 
 class Choice(Kind):
@@ -190,12 +190,13 @@ class Choice(Kind):
 
     is_bare = False
 
-    def __init__(self, name: str, choices: Iterable[Any], otherwise: Callable[[Any], Any], is_open: bool = False):
-        """`is_open` says that `otherwise` makes further choices, as it does for combined flags."""
-        super().__init__(name)
+    def __init__(self, choices: Iterable[Any], otherwise: Callable[[Any], Any], made: type | None = None):
+        """`made` is the class of an enum."""
+        super().__init__(made.__name__ if made else "literal")
         self._choices = {_spelling(choice): choice for choice in choices}
         self._otherwise = otherwise
-        self._is_open = is_open
+        self._is_enum = made is not None
+        self._is_open = made is not None and issubclass(made, enum.Flag)  # `otherwise` makes combined flags
 
     def fit(self, value: Any, memo: Memo) -> Fit:
         return Fit.EXACTLY if _spelling(value) in self._choices or self._is_open and type(value) is int else Fit.NOT
@@ -208,12 +209,20 @@ class Choice(Kind):
         values = [choice.value if isinstance(choice, enum.Enum) else choice for choice in self._choices.values()]
         names = {SINGLE_VALUES.get(type(value), ANY).name for value in values}
         shape = ChoiceShape(names.pop() if len(names) == 1 else "any")
-        shape.choices = [repr(value) for value in values]
+        shape.choices = {"values": [value if value is None or _is_in_json(value) else {"repr": repr(value)} for value in values]}
+        if self._is_enum:
+            shape.choices |= {"enum": self.name, "names": [member.name for member in self._choices.values()]}
+        if self._is_open:
+            shape.choices["flags"] = True
         return shape
 
     def literal_texts(self) -> list[str]:
         """Returns the choices of a `Literal` of texts, by which a union tells its classes apart."""
         return list(self._choices.values()) if all(type(choice) is str for choice in self._choices.values()) else []
+
+
+def _is_in_json(value: Any) -> bool:
+    return type(value) in (bool, int, str) or type(value) is float and math.isfinite(value)
 
 
 def _spelling(value: Any) -> bytes | int:
@@ -371,8 +380,10 @@ class Record(Kind):
         fields: list[dict[str, Any]] = []
         for name, field in self.fields.items():
             fields.append({"name": name, "type": field.kind.shape((*around, self._class))} | _nullable(field.kind))
-            if field.has_default or field.kind.admits_none:
+            if field.has_default:
                 fields[-1]["optional"] = True
+            elif self._is_none_if_absent(field, {}):
+                fields[-1] |= {"optional": True, "lacks_default": True}
             if isinstance(field.kind, Choice) and (texts := field.kind.literal_texts()):
                 fields[-1]["literals"] = texts
             if (default := self._plain_default(name)) is not None:
@@ -386,7 +397,7 @@ class Record(Kind):
             return []
         default = declared.default if declared else getattr(self._class, "_field_defaults", {}).get(name)
         default = default.value if isinstance(default, enum.Enum) else default
-        return default if type(default) in (bool, int, str) or type(default) is float and math.isfinite(default) else None
+        return default if _is_in_json(default) else None
 
     def _given(self, value: Any, memo: Memo) -> dict[str, Any]:
         """Returns the fields of a value by name. In a list, which is how C++ sends a struct, None stands for a field that
@@ -580,10 +591,14 @@ class TypedDict(Record):
         return fit
 
     def read(self, value: Any, memo: Memo) -> Any:
-        pairs = _pairs_of(value)
-        if pairs is None:
+        if (pairs := _pairs_of(value)) is not None:
+            given = dict_of(pairs)
+        elif isinstance(value, list):  # a struct of C++
+            given = self._given(value, memo)
+            self._check_loss(value, given, memo)
+            unknown_fields.warn_of_loss(self._class, self._unknown_in(value, given) or {})
+        else:
             return self._refuse(value, memo)
-        given = dict_of(pairs)
         for name, field in self.fields.items():
             if name in given:
                 try:

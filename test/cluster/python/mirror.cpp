@@ -230,9 +230,32 @@ struct shelf {
   HANSE_METHODS(weigh, pair_up)
 };
 
+enum class stage { open, on_hold };
+HANSE_ENUM(stage, open, on_hold)
+HANSE_ENUM_TEXTS(stage, "open", "on hold")
+
+struct crate {
+  jar top;
+  std::optional<std::string> label = {};
+  stage now = stage::on_hold;
+  hanse::unknown_fields unknown = {};
+  HANSE_FIELDS(top)
+  HANSE_OPTIONAL_FIELDS(label, now, unknown)
+};
+
+struct notary {
+  static constexpr auto protocol = "notary/1.0";
+
+  hanse::signed_value<crate> witness(const crate& x) const { return context.sign(x, "customs"); }
+  HANSE_METHODS(witness)
+
+  hanse::engine_context context;
+};
+
 HANSE_PLUGIN(caf::id_block::mirror_types, [](hanse::engine_registry& registry) -> hanse::expected<hanse::unit> {
   HANSE_CHECK((registry.add<mirroring::directory_actor, mirroring::directory_engine>("directory")));
   HANSE_CHECK(registry.add<shelf>("shelf"));
+  HANSE_CHECK(registry.add<notary>("notary"));
   HANSE_CHECK((registry.add<mirroring::eraser_actor, mirroring::eraser_engine>("eraser")));
   HANSE_CHECK((registry.add<mirroring::clerk_actor, mirroring::clerk_engine>("clerk")));
   return registry.add<mirroring::mirror_actor, mirroring::mirror_engine>("mirror");

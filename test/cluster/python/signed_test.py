@@ -11,7 +11,7 @@ import sys
 import tempfile
 import unittest
 
-from hanse import Error
+from hanse import Error, convert
 from hanse.signed import Collector, Group, Key, Signed, seal
 from kit import NodeTest
 
@@ -76,6 +76,29 @@ def check_signed_value(wire):
 # [plain]
 
 
+# [engine]
+class Notary:
+    def __init__(self, context):
+        self.context = context
+
+    def witness(self, caller, deed: str) -> Signed:
+        return self.context.sign(deed, type="std::string", context="land registry")
+# [engine]
+
+
+@dataclasses.dataclass
+class Jar:
+    how: int
+    grams: int = 100
+
+
+@dataclasses.dataclass
+class Crate:
+    top: Jar
+    label: str | None = None
+    now: str = "on hold"
+
+
 class SignedTest(unittest.TestCase):
     def test_python_writes_the_vectors_of_the_reference(self):
         vote = KEYS[0].sign([7, "yes"], **LABELS)
@@ -91,6 +114,12 @@ class SignedTest(unittest.TestCase):
             self.assertEqual(KEYS[0].sign(one, **LABELS), KEYS[0].sign(other, **LABELS))
         self.assertRaises(Error, KEYS[0].sign, {1, 2}, **LABELS)
         self.assertRaises(Error, KEYS[0].sign, 1, type="vote", context="c" * 257)
+
+    def test_a_signature_and_a_seal_cover_unknown_fields(self):
+        for sent in {"how": 1, "grams": 5, "lid": {"metal": True}}, [1, 5, "tin"]:
+            jars = [convert(sent, Jar)]
+            self.assertEqual(KEYS[0].sign(jars, **LABELS).value, [sent])
+            self.assertEqual(KEYS[0].open(seal(jars, KEYS[0].identity, **LABELS), **LABELS), [sent])
 
     def test_every_changed_byte_is_refused(self):
         for wire in (vector("value"), certified(nested_group(), [KEYS[0], KEYS[1], KEYS[3]])):
@@ -175,14 +204,36 @@ class Directory:
 class WithCpp(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
-        self.node = await self.start(plugins=[PLUGIN], engines=[{"name": "clerk", "type": "clerk"}])
+        self.node = await self.start(plugins=[PLUGIN], engines=[{"name": name, "type": name} for name in ("clerk", "notary")])
         self.clerk = self.node.remote("clerk")
 
     async def test_each_opens_what_the_other_has_sealed(self):
         labels = {"type": "std::string", "context": "post"}
-        [clerk] = await self.node.engines()
+        [clerk] = [engine for engine in await self.node.engines() if engine["name"] == "clerk"]
         box = await self.clerk.reseal(seal("my bid", clerk["identity"], **labels), KEYS[0].identity)
         self.assertEqual(KEYS[0].open(box, **labels), "my bid!")
+
+    async def test_both_sign_the_same_bytes_for_a_value_with_unknown_fields(self):
+        hashes = set()
+        for sent in [[1, 5], None, "open"], [[1, 5], None, "open", 7], {"top": {"how": 1}, "now": "open", "seals": {"wax": 2}}:
+            crate = convert(sent, Crate)
+            of_cpp = Signed(await self.node.remote("notary").witness(crate))
+            self.assertEqual(KEYS[0].sign(crate, type="crate", context="customs").value, of_cpp.value)
+            hashes.add(of_cpp.hash)
+        self.assertEqual(len(hashes), 3)
+
+    async def test_a_python_engine_signs_with_its_own_key(self):
+        labels = {"type": "std::string", "context": "land registry"}
+        durable = await self.node.durable_engine("deeds/1.0", name="durable")(Notary)
+        plain = await self.node.engine("directory/1.0", name="plain")(Directory)
+        keyed = await self.node.engine("directory/1.0", key=KEYS[0])(Directory)
+        votes = Collector(Group(2, [durable.identity, plain.identity]), **labels)
+        votes.add(await self.node.remote(durable).witness("Plot 7"))
+        self.assertEqual(votes.add(await plain.sign("Plot 7", **labels)).value, "Plot 7")
+        for value in [7, "yes"], Jar(1), -0.0, bytes(2 << 20):
+            self.assertEqual(await keyed.sign(value, **LABELS), KEYS[0].sign(value, **LABELS))
+        self.assertEqual((await self.error_of(plain.sign(1, type="vote", context="c" * 257))).code, "bad_value")
+        self.assertEqual((await self.error_of(durable.sign(1, **LABELS))).code, "permission_denied")
 
     async def test_a_digest_is_bytes_in_python(self):
         vote = KEYS[0].sign("yes", type="std::string", context="chain 1")
