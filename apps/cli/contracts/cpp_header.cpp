@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <format>
+#include <locale>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <ranges>
@@ -25,7 +26,7 @@ constexpr std::string_view cpp_keywords =
     "mutable namespace new noexcept not not_eq nullptr operator or or_eq private protected public register "
     "reinterpret_cast requires return short signed sizeof static static_assert static_cast struct switch template this "
     "thread_local throw true try typedef typeid typename union unsigned using virtual void volatile wchar_t while xor "
-    "xor_eq EOF NULL assert errno linux stderr stdin stdout unix inspect caf std hanse";
+    "xor_eq contract_assert typeof EOF NULL assert errno linux stderr stdin stdout unix inspect caf std hanse";
 
 constexpr std::size_t methods_max = 85;
 
@@ -41,6 +42,26 @@ error cannot_name(const std::string& original) {
 /// The name of a method or a field travels without a final "_". So a keyword can have one, and `from_` needs another.
 std::string spelt(const std::string& name) {
   return name.ends_with('_') ? name + '_' : name;
+}
+
+/// Returns the name of a method, a field or a parameter. A name in capitals may be a macro, and Hanse's own macros
+/// declare members that begin with "hanse_".
+std::string member_name_of(std::string_view original) {
+  const auto name = as_identifier(original);
+  const bool may_be_macro = name.size() > 2 && std::ranges::none_of(name, [](char c) { return c >= 'a' && c <= 'z'; });
+  return may_be_macro || name.starts_with("hanse_") ? name + '_' : spelt(name);
+}
+
+/// Whether HANSE_ENUM can express the type. It would refuse combined flags.
+bool is_cpp_enum(const shape& type) {
+  const auto fits = [&type](const choice& c) {
+    const auto value = nlohmann::json::parse(c.value_json);
+    if (type.kind == shape::text) return value.is_string();
+    return value.is_number_integer() &&
+           (type.name == "uint64" || !value.is_number_unsigned() || value.get<std::uint64_t>() <= INT64_MAX);
+  };
+  const bool has_kind = type.kind == shape::text || type.kind == shape::integer;
+  return has_kind && !type.is_flags && !type.choices.empty() && std::ranges::all_of(type.choices, fits);
 }
 
 bool travels_as(const std::string& own, const std::string& name) {
@@ -72,7 +93,7 @@ public:
   generated_code write() {
     for (const auto& h : engine_.handlers)
       if (const auto added = add_handler(h); !added)
-        code_.left_out.push_back(literal_of(h.full_name) + ": " + added.error().detail);
+        code_.failures.push_back(literal_of(h.full_name) + ": " + added.error().detail);
     if (signatures_.empty()) return code_;
     body_ += inspects_; // all structs are complete here
     if (!methods_.empty())
@@ -95,7 +116,8 @@ private:
     const auto is_word = [](auto word) { return is_identifier(std::string_view{word}); };
     for (const auto& type : engine.shapes)
       for (const auto& p : type.kind == shape::variant && engine.is_cpp ? type.parts : std::vector<part>{})
-        if (p.type->kind == shape::record && std::ranges::all_of(std::views::split(p.name, "::"sv), is_word))
+        if ((p.type->kind == shape::record || is_cpp_enum(*p.type)) &&
+            std::ranges::all_of(std::views::split(p.name, "::"sv), is_word))
           return p.name.contains("::") ? p.name.substr(0, p.name.rfind("::")) : "";
     return name_scope{cpp_keywords}.take(as_identifier(protocol.name));
   }
@@ -106,11 +128,12 @@ private:
   }
 
   expected<std::string> type_of(const part& p, const std::string& hint) override {
-    HANSE_TRY(const auto type, type_of(*p.type, hint));
+    HANSE_TRY(const auto type, type_of(*p.type, is_cpp_enum(*p.type) && !p.name.empty() ? p.name : hint));
     return p.is_nullable ? "hanse::nullable<" + type + '>' : type;
   }
 
   expected<std::string> type_of(const shape& type, const std::string& hint) {
+    if (is_cpp_enum(type)) return enum_of(type, hint);
     switch (type.kind) {
     case shape::boolean:
     case shape::real:
@@ -124,6 +147,7 @@ private:
     case shape::identity:
       return std::string{"hanse::identity"};
     case shape::atom:
+      if (type.name.contains(':')) return no_cpp_type("C++ would take the colon in its name for that of a namespace");
       return "hanse::atom<" + literal_of(spelt(type.name)) + '>';
     case shape::record:
       return struct_of(type, hint);
@@ -166,12 +190,50 @@ private:
     return standard("variant", joined(types));
   }
 
-  static std::string value_of(const part& field, const std::string& type) {
-    const auto value = nlohmann::json::parse(field.fallback_json);
+  static std::string expression_of(const std::string& value_json, const std::string& type) {
+    const auto value = nlohmann::json::parse(value_json);
     if (value.is_structured()) return type + "{}";
-    if (value.is_string()) return "std::string{" + field.fallback_json + '}';
-    if (value.is_number_unsigned() && value > INT64_MAX) return field.fallback_json + 'U';
-    return value == INT64_MIN && value.is_number_integer() ? "INT64_MIN" : field.fallback_json;
+    if (value.is_string()) return "std::string{" + value_json + '}';
+    if (value.is_number_unsigned() && value > INT64_MAX) return value_json + 'U';
+    return value == INT64_MIN && value.is_number_integer() ? "INT64_MIN" : value_json;
+  }
+
+  std::string value_of(const part& field, const std::string& type) const {
+    if (!is_cpp_enum(*field.type)) return expression_of(field.fallback_json, type);
+    for (const auto& [c, name] : std::views::zip(field.type->choices, enumerators_of(*field.type)))
+      if (c.value_json == field.fallback_json) return type + "::" + name;
+    return type + "{}";
+  }
+
+  /// Python writes the members of an enum in capitals, as C++ does its macros.
+  std::vector<std::string> enumerators_of(const shape& type) const {
+    name_scope scope{cpp_keywords};
+    std::vector<std::string> names;
+    for (const auto& c : type.choices) {
+      const auto value = nlohmann::json::parse(c.value_json);
+      auto name = as_identifier(!c.name.empty() ? c.name : value.is_string() ? value.get<std::string>() : c.value_json);
+      if (!engine_.is_cpp)
+        for (char& letter : name) letter = std::tolower(letter, std::locale::classic());
+      names.push_back(scope.take(name));
+    }
+    return names;
+  }
+
+  std::string enum_of(const shape& type, const std::string& hint) {
+    const auto key = fingerprint_of(type);
+    if (const auto known = written_.find(key); known != written_.end()) return known->second;
+    const auto name = names_.take(as_identifier(type.enum_name.empty() ? hint : type.enum_name));
+    const auto enumerators = enumerators_of(type);
+    const bool is_text = type.kind == shape::text;
+    std::vector<std::string> declared, texts;
+    for (const auto& [c, enumerator] : std::views::zip(type.choices, enumerators)) {
+      declared.push_back(is_text ? enumerator : enumerator + " = " + expression_of(c.value_json, name));
+      texts.push_back(c.value_json);
+    }
+    body_ += std::format("\nenum class {0}{1} {{ {2} }};\nHANSE_ENUM({0}, {3})\n", name,
+                         is_text ? "" : " : std::" + type.name + "_t", joined(declared), joined(enumerators));
+    if (is_text) body_ += std::format("HANSE_ENUM_TEXTS({}, {})\n", name, joined(texts));
+    return written_[key] = prefix_ + name;
   }
 
   expected<std::string> struct_of(const shape& type, const std::string& hint) {
@@ -197,7 +259,7 @@ private:
     bool needs_inspect = false; // lists cannot rename a field, or require one after a default
     for (const auto& field : type.parts) {
       HANSE_TRY(const auto declared, type_of_field(field, field.name));
-      const auto member = members.take(spelt(as_identifier(field.name)));
+      const auto member = members.take(member_name_of(field.name));
       const bool has_fallback = !field.is_nullable && !field.fallback_json.empty();
       const auto value = has_fallback ? value_of(field, declared) : "{}";
       const bool is_incomplete = std::exchange(open_.back().has_incomplete_field, false); // Clang cannot initialise it
@@ -241,7 +303,7 @@ private:
                                  : name == as_identifier(own) && !own.contains('<'))
       return own;
 
-    // An enum or an alias becomes a struct that travels as its only member.
+    // An alias, or an enum with its own `inspect`, becomes a struct that travels as its only member.
     if (const auto known = written_.find(name + '=' + own); known != written_.end()) return known->second;
     if (names_.take(name) != name) return cannot_name(original);
     const auto members = std::format("  {} value = {{}};\n", own) + own_inspect(name, "value", "f.apply(x.value)");
@@ -278,7 +340,8 @@ private:
       HANSE_TRY(types.emplace_back(), type_named(*p.type, wanted));
     }
     const bool has_keys = name.ends_with("set") || name.ends_with("map");
-    if (has_keys && types[0].starts_with("::")) return cannot_name(original); // our structs have no order and no hash
+    // Our structs have no order and no hash.
+    if (has_keys && types[0].starts_with("::") && !is_cpp_enum(*type.parts[0].type)) return cannot_name(original);
     return standard(name, joined(types));
   }
 
@@ -295,13 +358,13 @@ private:
     for (const auto& result : h.results) {
       HANSE_TRY(results.emplace_back(), type_of(result, h.name + "_result"));
     }
+    if (h.rest) return no_cpp_type("C++ has no handler with any number of arguments; at the engine, take a list");
     if (arguments.empty()) return no_cpp_type("a handler of CAF needs an argument");
     const auto note = [&](std::string_view why) {
       code_.notes.push_back(
           std::format("{} {}; for that, use the typed actor {}", literal_of(h.full_name), why, actor_));
     };
-    const auto method =
-        name_scope{std::format("{} protocol {}", cpp_keywords, class_)}.take(spelt(as_identifier(h.name)));
+    const auto method = name_scope{std::format("{} protocol {}", cpp_keywords, class_)}.take(member_name_of(h.name));
     if (!arguments[0].starts_with("hanse::atom<"))
       note("is no method, because it begins with no atom");
     else if (!travels_as(method, h.name))
@@ -325,7 +388,7 @@ private:
                   const std::vector<std::string>& results) {
     name_scope parameters{cpp_keywords};
     for (auto&& [declared, p] : std::views::zip(arguments, h.arguments))
-      if (!p.name.empty()) declared += ' ' + parameters.take(as_identifier(p.name));
+      if (!p.name.empty()) declared += ' ' + parameters.take(member_name_of(p.name));
     arguments.erase(arguments.begin());
     auto result = results.empty() ? "void" : joined(results);
     if (results.size() > 1 || result.starts_with("std::tuple<")) result = standard("tuple", result);

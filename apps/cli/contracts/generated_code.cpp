@@ -16,7 +16,9 @@ bool is_of_identifier(char c) {
 }
 
 std::string fingerprint_within(const shape& type, std::vector<const shape*>& around) {
-  auto text = std::format("{} {}", std::to_underlying(type.kind), literal_of(type.name));
+  auto text = std::format("{} {} {} {}", std::to_underlying(type.kind), literal_of(type.name), type.is_by_position,
+                          literal_of(type.enum_name));
+  for (const auto& c : type.choices) text += literal_of(c.name) + c.value_json;
   if (std::ranges::contains(around, &type)) return text;
   around.push_back(&type);
   for (const auto& p : type.parts)

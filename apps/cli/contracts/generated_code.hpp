@@ -13,8 +13,8 @@ namespace hanse::app::contract {
 
 struct generated_code {
   std::string text;
-  std::vector<std::string> left_out; ///< for each handler that the language cannot express: its name, and why
-  std::vector<std::string> notes;    ///< for each handler that a C++ class cannot express: why, and what to use
+  std::vector<std::string> failures; ///< for each handler that the language cannot express: its name, and why
+  std::vector<std::string> notes;    ///< for each handler that a class cannot express: why, and what to use
 };
 
 generated_code cpp_header(const interface& engine, const protocol_id& protocol);

@@ -22,6 +22,13 @@ struct part {
   std::string fallback_json = {};         ///< its default, if that is a single value or an empty container
   bytes fallback = {};                    ///< in msgpack: what C++ means by nothing in this field
   std::vector<std::string> literals = {}; ///< if there are any, the field has one of these texts
+  bool lacks_default = false;             ///< it is optional only because a message's missing field becomes None
+};
+
+/// A member of an enum, or a value of a `Literal`.
+struct choice {
+  std::string name; ///< empty in a `Literal`
+  std::string value_json;
 };
 
 struct shape {
@@ -49,6 +56,10 @@ struct shape {
   std::uint64_t max = 0;
   bool is_by_position = false; ///< a record that travels as a list
   bool is_incomplete = false;  ///< a record that has further fields
+  bool upgrades = false;       ///< a record that converts the stored values of its earlier versions
+  bool is_flags = false;       ///< an enum whose members can be combined
+  std::string enum_name = {};
+  std::vector<choice> choices = {}; ///< if there are any, the type has only these values
 
   /// Whether this map is a JSON object, and not a list of pairs.
   bool has_text_keys() const;
@@ -57,13 +68,17 @@ struct shape {
 struct handler {
   std::string name;      ///< in the path; overloads share it
   std::string full_name; ///< in the description
+  std::string key;       ///< the same for versions that differ only in namespaces and in the sizes of numbers
   std::string text;
   std::vector<part> arguments; ///< with the atoms
   std::vector<part> results;
+  std::vector<std::string> result_names = {}; ///< of the fields of a `NamedTuple` that is returned
   const shape* rest = nullptr;
+  bool is_rest_nullable = false;
   bool has_names = false;
-  bool results_vary = false; ///< in their number
-  bool has_rule = false;     ///< of its own, in `handler_callers`
+  bool shows_choices = false; ///< release 0.10 does not describe them
+  bool results_vary = false;  ///< in their number
+  bool has_rule = false;      ///< of its own, in `handler_callers`
 
   /// Returns the arguments that the body of a request gives.
   std::vector<part> parameters(bool has_key) const;
@@ -82,10 +97,12 @@ struct interface {
 
   bool is_cpp = false; ///< C++ tags its variants, and sends structs and maps as lists
   std::vector<handler> handlers;
-  std::deque<shape> shapes; ///< owns them
+  std::vector<handler> continuations;
+  std::vector<handler> states; ///< for each handler of objects; the only argument is the type of their state
+  std::deque<shape> shapes;    ///< owns them
 };
 
-/// Error: `bad_value`.
+/// Error: `bad_value`, also for a type that this release does not know.
 expected<unit> read_interface(interface& to, std::string_view description, bool is_cpp);
 
 } // namespace hanse::app::contract

@@ -9,6 +9,8 @@
 #include "hanse/control/requests/messages.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/routes.hpp"
+#include "hanse/lab/platforms/child_process.hpp"
+#include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/text/file_names.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
@@ -44,6 +46,19 @@ control_result engines_of_plugin(const std::string& file) {
     reply.append(buffer.data(), static_cast<std::size_t>(size));
   ::waitpid(child, nullptr, 0);
   return decode_reply(reply).value_or(error{errc::bad_config, file + " has crashed while it was loaded"});
+}
+
+control_result engines_of_module(const std::string& file) {
+  // The folder comes last in the path, so that it hides no package of the user's environment.
+  const auto* script = "import sys; sys.path += filter(None, [sys.argv.pop(1)]); import hanse.modules as m; m.main()";
+  std::string said;
+  const auto keep = [&said](std::string_view piece) -> expected<unit> {
+    said += piece;
+    return ok();
+  };
+  HANSE_CHECK(run_tool({"python3", "-B", "-P", "-c", script, own_package_folder(), file},
+                       {.output = keep, .ends_with_caller = true}));
+  return parse_json(said, description_depth_max);
 }
 
 control_result engines_of_running(command_context& c, const std::string& engine) {
@@ -85,9 +100,10 @@ bool is_plugin_name(const std::string& text) {
   return text.ends_with(".so") || text.contains(".so.");
 }
 
-/// Returns {"engines": […]} for a plug-in, a saved description, or a running engine.
+/// Returns {"engines": […]} for a plug-in, a Python module, a saved description, or a running engine.
 control_result describe_engines(command_context& c, const std::string& what) {
   if (is_plugin_name(what)) return engines_of_plugin(what);
+  if (what.ends_with(".py")) return engines_of_module(what);
   if (!is_json_name(what)) return engines_of_running(c, what);
   HANSE_TRY(const auto text, read_text_file(what, json_file_size_max));
   HANSE_TRY(auto saved, parse_json(plain_json(text), description_depth_max));
@@ -107,7 +123,7 @@ void engine_describe(command_context& c, const std::string& what) {
         c.out << "  only for its objects: " << field(h, "text") << '\n';
     }
     // Partners get the description, so the rule is no part of it. Only an engine of this node has one to show.
-    if (is_plugin_name(what) || is_json_name(what)) return;
+    if (is_plugin_name(what) || what.ends_with(".py") || is_json_name(what)) return;
     if (const auto own = ask_node(c.socket(), engine_admits_request{what}, std::chrono::seconds{15}))
       c.out << "admits " << printable(own->rule) << '\n';
   });
@@ -137,6 +153,7 @@ void engine_fits(command_context& c, const engine_fits_options& o) {
 
 struct engine_generate_options {
   std::string what, out, type;
+  std::vector<std::string> without;
 };
 
 /// Returns the code for the engine of this type, or for the only one.
@@ -154,7 +171,14 @@ expected<contract::generated_code> code_for(const json& engines, const engine_ge
   if (const auto read = read_interface(engine, to_line(*chosen[0]), field(*chosen[0], "language") != "python"); !read)
     return error{errc::bad_value,
                  o.what + " is not what `hanse --json engine describe` prints: " + read.error().detail};
-  return (o.out.ends_with(".py") ? contract::python_module : contract::cpp_header)(engine, protocol);
+  for (const auto& name : o.without)
+    if (std::erase_if(engine.handlers, [&name](const auto& h) { return h.name == name || h.full_name == name; }) == 0)
+      return error{errc::not_found, o.what + " has no handler " + name + "; see `hanse engine describe`"};
+  if (engine.handlers.empty()) return error{errc::not_found, "no handler of " + o.what + " is left to write"};
+  auto code = (o.out.ends_with(".py") ? contract::python_module : contract::cpp_header)(engine, protocol);
+  if (code.failures.empty()) return code;
+  return error{errc::bad_type, "it would lack the handler " + joined(code.failures, "; and the handler ") +
+                                   "; to leave a handler out, pass --without NAME"};
 }
 
 void engine_generate(command_context& c, const engine_generate_options& o) {
@@ -164,22 +188,19 @@ void engine_generate(command_context& c, const engine_generate_options& o) {
   if (!described) return c.fail_to_ask("describe " + o.what, described.error());
   const auto code = code_for(described->at("engines"), o);
   if (!code) return c.fail("generate " + o.out, code.error());
-  for (const auto& why : code->left_out) c.err << "hanse: " << o.out << " lacks the handler " << printable(why) << '\n';
   for (const auto& note : code->notes) c.err << "hanse: the handler " << printable(note) << '\n';
-  if (code->text.empty())
-    return c.fail("generate " + o.out, {errc::bad_type, "no handler is left; declare their types"});
   // The file may be a program that somebody has written, with a name like that of its interface.
   if (const auto before = read_text_file(o.out, json_file_size_max);
       before && !before->contains("`hanse engine generate`"))
     return c.fail("generate " + o.out, {errc::already_exists, "this command has not written that file"});
   if (const auto written = replace_file(o.out, code->text); !written) return c.fail("write " + o.out, written.error());
-  c.print({{"file", o.out}, {"left_out", code->left_out}}, [&] { c.out << "wrote " << o.out << '\n'; });
+  c.print({{"file", o.out}, {"left_out", o.without}}, [&] { c.out << "wrote " << o.out << '\n'; });
 }
 
 } // namespace
 
 void add_interface_commands(CLI::App& engine, command_context& context) {
-  const auto* help = "A running engine, a plug-in (.so), or a saved description (.json)";
+  const auto* help = "A running engine, a plug-in (.so), a Python module (.py), or a saved description (.json)";
   auto [describe, what] = add_command(
       engine, context, "describe", "Show the handlers of an engine, with the names and types of their fields",
       engine_describe, "Example:\n  hanse --json engine describe build/jobs.so > released.json");
@@ -195,7 +216,10 @@ void add_interface_commands(CLI::App& engine, command_context& context) {
                   engine_generate, "Example:\n  hanse engine generate farm/lots --out lots_api.py");
   generate.add_option("WHAT", g.what, help)->required();
   generate.add_option("--out", g.out, "The file to write: NAME.hpp or NAME.py")->type_name("FILE")->required();
-  generate.add_option("--type", g.type, "The type of the engine, if a plug-in has several");
+  generate.add_option("--type", g.type, "The type of the engine, if a plug-in or a module has several");
+  generate.add_option("--without", g.without, "Leave this handler out; repeat it for several")
+      ->type_name("NAME")
+      ->allow_extra_args(false);
 }
 
 } // namespace hanse::app

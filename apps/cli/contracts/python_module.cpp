@@ -17,7 +17,8 @@ constexpr std::string_view python_keywords =
     "if import in is lambda nonlocal not or pass raise return try while with yield";
 
 /// A field or a method with one of these names would hide it from the annotations that follow.
-constexpr std::string_view python_names = " bool bytes dataclasses dict float int list self str tuple typing hanse";
+constexpr std::string_view python_names =
+    " bool bytes dataclasses dict enum float int list self str tuple typing hanse";
 
 std::string class_name_of(std::string_view name) {
   std::string made;
@@ -29,6 +30,22 @@ std::string class_name_of(std::string_view name) {
   return made;
 }
 
+/// Whether a member of a class can have this name.
+bool is_free_name(const std::string& name) {
+  return name_scope{std::string{python_keywords} += python_names}.take(as_identifier(name)) == name;
+}
+
+/// Returns a single value of JSON as Python writes it.
+std::string python_value_of(const std::string& json) {
+  return json == "true" ? "True" : json == "false" ? "False" : json == "null" ? "None" : json;
+}
+
+/// Whether the type has choices, and the description shows their values.
+bool is_python_enum(const shape& type) {
+  const auto is_single = [](const choice& c) { return nlohmann::json::parse(c.value_json).is_primitive(); };
+  return !type.choices.empty() && std::ranges::all_of(type.choices, is_single);
+}
+
 class module_writer final : code_writer {
 public:
   module_writer(const interface& engine, const protocol_id& protocol)
@@ -36,15 +53,18 @@ public:
         client_name_(classes_.take(class_name_of(protocol.name) + "Client")) {}
 
   generated_code write() {
-    for (const auto& h : engine_.handlers)
+    // Other names come last, so that they take no handler's own name, and hide no type from later annotations.
+    auto handlers = engine_.handlers;
+    std::ranges::stable_partition(handlers, is_free_name, &handler::name);
+    for (const auto& h : handlers)
       if (const auto added = add_handler(h); !added)
-        code_.left_out.push_back(literal_of(h.full_name) + ": " + added.error().detail);
+        code_.failures.push_back(literal_of(h.full_name) + ": " + added.error().detail);
     code_.text = std::format(
         R"(# The interface of a protocol. `hanse engine generate` has written it from an engine's description.
 
 from __future__ import annotations
 
-{}import typing
+{}{}import typing
 
 import hanse
 
@@ -61,8 +81,9 @@ class {}:
     def __init__(self, remote: hanse.Remote) -> None:
         self._remote = remote
 {})",
-        records_.contains("@dataclasses") ? "import dataclasses\n" : "", literal_of(to_string(protocol_)), records_,
-        name_, handlers_, client_name_, client_name_, calls_);
+        records_.contains("@dataclasses") ? "import dataclasses\n" : "",
+        records_.contains("(enum.") ? "import enum\n" : "", literal_of(to_string(protocol_)), records_, name_,
+        handlers_, client_name_, client_name_, calls_);
     return std::move(code_);
   }
 
@@ -70,7 +91,7 @@ private:
   static name_scope new_scope() { return name_scope{std::string{python_keywords} += python_names}; }
 
   expected<std::string> type_of(const part& p, const std::string& hint) override {
-    if (!p.literals.empty())
+    if (!p.literals.empty() && p.type->choices.empty()) // as release 0.10 describes them
       return "typing.Literal[" +
              joined(std::ranges::to<std::vector>(p.literals | std::views::transform(literal_of)), ", ") + ']';
     HANSE_TRY(const auto type, type_of(*p.type, p.name.empty() ? hint : p.name));
@@ -83,6 +104,7 @@ private:
         {shape::boolean, "bool"},   {shape::integer, "int"},
         {shape::real, "float"},     {shape::text, "str"},
         {shape::binary, "bytes"},   {shape::identity, "hanse.Identity"}};
+    if (is_python_enum(type)) return enum_of(type);
     if (const auto single = singles.find(type.kind); single != singles.end()) return single->second;
     if (type.kind == shape::atom) return "typing.Literal[" + literal_of(type.name) + ']';
     if (type.kind == shape::record) return class_of(type, hint);
@@ -91,6 +113,25 @@ private:
     if (type.kind == shape::map) return "dict[" + inside + ']';
     if (type.kind == shape::tuple) return "tuple[" + (inside.empty() ? "()" : inside) + ']';
     return "list[" + inside + ']'; // CAF's wrapper of an optional is a list of one value, too
+  }
+
+  /// An IntEnum and a StrEnum also take the members that a later version of the engine adds.
+  std::string enum_of(const shape& type) {
+    std::vector<std::string> values;
+    for (const auto& c : type.choices) values.push_back(python_value_of(c.value_json));
+    if (type.enum_name.empty()) return "typing.Literal[" + joined(values) + ']';
+    const auto fingerprint = fingerprint_of(type);
+    if (const auto known = written_.find(fingerprint); known != written_.end()) return known->second;
+    const auto name = classes_.take(class_name_of(type.enum_name));
+    const auto* base = type.is_flags                 ? "IntFlag"
+                       : type.kind == shape::integer ? "IntEnum"
+                       : type.kind == shape::text    ? "StrEnum"
+                                                     : "Enum";
+    records_ += std::format("\n\nclass {}(enum.{}):\n", name, base);
+    name_scope members{std::string{python_keywords} + " mro name value"};
+    for (const auto& [c, value] : std::views::zip(type.choices, values))
+      records_ += std::format("    {} = {}\n", members.take(as_identifier(c.name)), value);
+    return written_[fingerprint] = name;
   }
 
   /// A variant of C++ travels with the name of its type.
@@ -105,13 +146,17 @@ private:
   }
 
   /// Returns " = VALUE", or nothing if the field has no default that the description shows.
-  std::string default_of(const part& field, bool is_tuple) const {
+  std::string default_of(const part& field, bool is_tuple) {
     if (field.fallback_json.empty()) return field.is_optional && field.is_nullable ? " = None" : "";
     const auto value = nlohmann::json::parse(field.fallback_json);
-    if (value.is_boolean()) return value == true ? " = True" : " = False";
-    if (!value.is_structured()) return " = " + field.fallback_json;
-    if (field.type->kind == shape::binary) return R"( = b"")";
-    const bool is_map = field.type->kind == shape::map;
+    const auto& type = *field.type;
+    const bool is_member =
+        type.is_flags || std::ranges::contains(type.choices, field.fallback_json, &choice::value_json);
+    if (is_member && value.is_primitive() && is_python_enum(type) && !type.enum_name.empty())
+      return std::format(" = {}({})", enum_of(type), python_value_of(field.fallback_json));
+    if (!value.is_structured()) return " = " + python_value_of(field.fallback_json);
+    if (type.kind == shape::binary) return R"( = b"")";
+    const bool is_map = type.kind == shape::map;
     if (is_tuple) return is_map ? " = {}" : " = []";
     return std::format(" = dataclasses.field(default_factory={})", is_map ? "dict" : "list");
   }
@@ -128,9 +173,11 @@ private:
     for (const auto& field : type.parts) names.push_back(scope.take(as_identifier(field.name)));
     // A dataclass travels by its names. A tuple does not, so its fields can have others.
     const bool is_renamed = !std::ranges::equal(names, type.parts, {}, {}, &part::name);
-    if (is_renamed && !type.is_by_position)
-      return error{errc::bad_type,
-                   "a field of " + literal_of(type.name) + " has a name that a dataclass cannot use here"};
+    if (is_renamed && !type.is_by_position) {
+      HANSE_CHECK(add_typed_dict(name, type));
+      open_.erase(&type);
+      return written_[fingerprint] = name;
+    }
     const bool is_tuple = is_renamed || (type.is_by_position && !engine_.is_cpp);
     std::vector<std::string> lines, defaults;
     for (const auto& [described, own] : std::views::zip(type.parts, names)) {
@@ -151,6 +198,19 @@ private:
     return written_[fingerprint] = name;
   }
 
+  /// The keys of a TypedDict can be any texts.
+  expected<unit> add_typed_dict(const std::string& name, const shape& type) {
+    std::string keys;
+    for (const auto& field : type.parts) {
+      HANSE_TRY(const auto declared, type_of(field, name));
+      const auto quoted = literal_of(declared); // it may name a class that follows
+      keys += std::format("    {}: {},\n", literal_of(field.name),
+                          field.is_optional ? "typing.NotRequired[" + quoted + ']' : quoted);
+    }
+    records_ += std::format("\n\n{0} = typing.TypedDict(\"{0}\", {{\n{1}}})\n", name, keys);
+    return ok();
+  }
+
   expected<unit> add_handler(const handler& h) {
     const bool has_name = !h.arguments.empty() && h.arguments[0].type->kind == shape::atom;
     auto scope = new_scope();
@@ -160,7 +220,7 @@ private:
       auto wanted = as_identifier(h.has_names                            ? argument.name
                                   : argument.type->kind == shape::record ? argument.type->name
                                                                          : "value");
-      if (!h.has_names) wanted[0] = std::tolower(wanted[0], std::locale::classic()); // or it would hide its class
+      wanted[0] = std::tolower(wanted[0], std::locale::classic()); // or it might hide a class
       const auto name = scope.take(wanted);
       HANSE_TRY(const auto type, type_of(argument, h.name));
       parameters += std::format(", {}: {}{}", name, type, argument.is_optional ? " = _ABSENT" : "");
@@ -169,7 +229,7 @@ private:
     if (!omissible.empty()) values += std::format("{}*_given({})", values.empty() ? "" : ", ", omissible.substr(2));
     if (!omissible.empty() && !std::exchange(has_absent_, true)) records_ += absent_code;
     if (h.rest) {
-      HANSE_TRY(const auto type, type_of(*h.rest, h.name));
+      HANSE_TRY(const auto type, type_of(part{"", h.rest, false, h.is_rest_nullable}, h.name));
       parameters += ", *rest: " + type;
       values += values.empty() ? "*rest" : ", *rest";
     }
@@ -190,8 +250,13 @@ private:
     // An engine in Python has one method for each name, and takes a returned tuple for several results.
     const auto method = has_name ? h.name : "__call__";
     if (h.results.size() == 1 && h.results[0].type->kind == shape::tuple) result = "tuple[" + result + ']';
-    if (is_identifier(method) && name_scope{python_keywords}.take(method) == method &&
-        implemented_.insert(method).second)
+    const bool is_method = !has_name || name_scope{python_keywords}.take(as_identifier(method)) == method;
+    if (!is_method || !implemented_.insert(method).second)
+      code_.notes.push_back(
+          std::format("{} is no method of {}, because {}; to implement it, use {}", literal_of(h.full_name), name_,
+                      is_method ? "another handler has the same name" : "Python cannot give a method its name",
+                      is_method ? method : "__call__"));
+    else
       handlers_ += std::format("\n    def {0}(self, caller: hanse.Caller{1}) -> {2} | typing.Awaitable[{2}]: ...\n",
                                method, h.has_names || h.rest ? parameters : parameters + ", /", result);
     return ok();

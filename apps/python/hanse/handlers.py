@@ -80,7 +80,9 @@ class Handlers:
             for key, state in zip(request[1::2], request[2::2]):
                 self.check_state(key, state)
             return len(request) // 2
-        by_operator = message.get("by_operator")
+        return self.description(with_rules, bool(message.get("by_operator")))
+
+    def description(self, with_rules: Collection[str], by_operator: bool) -> str:
         return describe({name: handler.signature for name, handler in self._by_name.items() if by_operator or name not in with_rules},
                         self.of_objects() if by_operator else {}, with_rules)
 

@@ -500,7 +500,7 @@ class Descriptions(NodeTest):
                 '  ("secret") -> ()', "admits added peers (default); secret: its own node"])
             remote = self.node.remote(name, timeout=60)
             self.assertIn({"name": "add", "key": "add", "arguments": [{"atom": "add"}, "int64", "double"], "defaults": 1,
-                           "parameters": ["a", "b"], "choices": {}, "results": ["double"], "text": '("add", int64, double?) -> (double)'},
+                           "parameters": ["a", "b"], "choices": {}, "enums": {}, "results": ["double"], "text": '("add", int64, double?) -> (double)'},
                           json.loads(await remote(handler="?"))["handlers"])
             self.assertNotIn("secret", await remote(handler="?"))
             self.assertEqual((await remote("?"), await remote()), ("called", "called"))
@@ -530,7 +530,7 @@ class Descriptions(NodeTest):
         await self.node.engine("till/1.1", name="newer", handler_callers={"pay": {}})(Newer)
         fits = self.command("engine", "fits", "older", "newer")
         said = (await asyncio.to_thread(subprocess.run, fits, capture_output=True, text=True)).stdout
-        for misfit in '"payer" has moved', "'cash' is gone", "only some values are left at /arguments/4":
+        for misfit in '"payer" has moved', '"cash" is gone', "argument 5: only some values are left":
             self.assertIn(misfit, said)
 
 

@@ -132,6 +132,16 @@ class States(NodeTest):
                     await engine.get(key)
                 self.assertEqual(await (await self.version(type_of(older))).get(key), value)
 
+    async def test_the_shell_knows_that_a_new_field_which_may_be_none_needs_a_default(self):
+        def state(*more):
+            return dataclasses.make_dataclass("State", [("item", dataclasses.make_dataclass("Item", [("a", int), *more]), None)])
+
+        await self.version(state())
+        await self.release()
+        for field, fits in (("b", int | None), False), (("b", int | None, None), True):
+            await self.version(state(field))
+            self.assertEqual(await self.fits(), fits)
+
     async def test_a_type_upgrades_a_state_which_is_stored_with_the_first_change(self):
         older = record(main=record(euros=int), others=list)
         for key, newer in enumerate((Account, Account | str)):
