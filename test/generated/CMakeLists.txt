@@ -12,6 +12,6 @@ function(hanse_generator name)
   hanse_compile_quickly(${name})
 endfunction()
 
-foreach(subject IN ITEMS access_control call_contract causal_order content domains durable_engines outages quotas restores routing topics workflows)
+foreach(subject IN ITEMS access_control call_contract causal_order content domains durable_engines interfaces outages quotas restores routing topics workflows)
   add_subdirectory(${subject})
 endforeach()
