@@ -6,6 +6,7 @@
 #include <boost/asio/ssl.hpp>
 #include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http.hpp>
+#include <format>
 
 namespace hanse::app {
 namespace {
@@ -49,9 +50,13 @@ struct http_client::link {
     trust.set_default_verify_paths();
     trust.set_verify_mode(asio::ssl::verify_peer);
     tls.emplace(*socket, trust);
-    tls->set_verify_callback(asio::ssl::host_name_verification{host});
-    SSL_set_tlsext_host_name(tls->native_handle(), host.c_str());
-    tls->handshake(asio::ssl::stream_base::client);
+    auto* const session = tls->native_handle();
+    error_code failure;
+    asio::ip::make_address(host, failure);
+    if (failure) SSL_set_tlsext_host_name(session, host.c_str()); // RFC 6066 allows no address there
+    if (SSL_set1_host(session, host.c_str()) != 1) check(asio::error::invalid_argument);
+    failure = tls->handshake(asio::ssl::stream_base::client, failure);
+    check(failure);
   }
 
   http::response<http::string_body> exchange(auto& stream, http::request<http::string_body>& request) {
@@ -102,8 +107,12 @@ expected<http_response> http_client::send(const http_request& request, std::chro
   for (const auto& field : in) response.headers.add(std::string{field.name_string()}, std::string{field.value()});
   return response;
 } catch (const boost::system::system_error& e) {
-  link_.reset();
-  return error{errc::io_error, e.code().message()};
+  const auto failed = std::move(link_);
+  const auto verdict = failed && failed->tls ? SSL_get_verify_result(failed->tls->native_handle()) : X509_V_OK;
+  if (verdict == X509_V_OK) return error{errc::io_error, e.code().message()};
+  return error{errc::untrusted, std::format("the server's certificate is refused ({}); check the URL's host name, or "
+                                            "name the certificate's authority in SSL_CERT_FILE",
+                                            X509_verify_cert_error_string(verdict))};
 }
 
 } // namespace hanse::app

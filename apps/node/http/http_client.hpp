@@ -13,7 +13,8 @@ public:
   explicit http_client(std::string_view origin);
   ~http_client();
 
-  /// Fails with `io_error` if the server is silent for `timeout`, or as soon as `stop` is set.
+  /// Fails with `io_error` if the server is silent for `timeout`, or as soon as `stop` is set. Fails with `untrusted`
+  /// for a wrong certificate.
   expected<http_response> send(const http_request& request, std::chrono::seconds timeout,
                                const stop_event* stop = nullptr);
 

@@ -13,6 +13,7 @@
 #include <deque>
 #include <format>
 #include <ranges>
+#include <sstream>
 
 namespace hanse::app {
 namespace {
@@ -21,8 +22,9 @@ constexpr std::chrono::milliseconds export_every{250}; ///< longer: a busy node 
 constexpr std::chrono::seconds collector_timeout{10};  ///< as in the exporters of OpenTelemetry
 constexpr std::chrono::seconds last_timeout{2};        ///< longer: a collector that hangs delays the node's stop
 constexpr std::chrono::milliseconds first_backoff{1000}, backoff_max{30'000};
-constexpr std::size_t quoted_size_max = 300;     ///< of what a collector says
-constexpr std::uint64_t span_quiet_us = 500'000; ///< after its last step, a span waits so long for further ones
+constexpr std::chrono::seconds retry_after_max{86'400}; ///< a later date could overflow the clock
+constexpr std::size_t quoted_size_max = 300;            ///< of what a collector says
+constexpr std::uint64_t span_quiet_us = 500'000;        ///< after its last step, a span waits so long for further ones
 constexpr std::uint64_t span_open_us_max = 3'600'000'000; ///< then a request is exported without its answer
 constexpr std::size_t open_spans_max = 16'384;
 constexpr std::size_t batch_spans_max = 512;
@@ -53,6 +55,17 @@ std::string partial_failure_in(const http_response& answer) {
   const nlohmann::json::json_pointer count{"/partialSuccess/rejectedSpans"};
   if (!body || !body->contains(count) || body->at(count) == 0 || body->at(count) == "0") return {};
   return to_line(body->at("partialSuccess"));
+}
+
+/// Returns the time that a header Retry-After asks for, as a number of seconds or as a date.
+std::chrono::seconds wait_in(const std::string& retry_after) {
+  std::uint32_t wanted_s = 0;
+  std::from_chars(retry_after.data(), retry_after.data() + retry_after.size(), wanted_s);
+  std::istringstream text{retry_after};
+  std::chrono::sys_seconds date;
+  const bool is_date = !(text >> std::chrono::parse("%a, %d %b %Y %T GMT", date)).fail();
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  return std::clamp(is_date ? date - now : std::chrono::seconds{wanted_s}, {}, retry_after_max);
 }
 
 class span_exporter {
@@ -123,15 +136,13 @@ private:
     }
   }
 
-  /// `retry_after` counts if it is a number of seconds. Chance keeps the nodes of a collector from returning at once.
+  /// Chance keeps the nodes of a collector from returning at once.
   void back_off(const std::string& why, const std::string& retry_after) {
     if (backoff_.count() == 0)
       services_.log(log_level::warning, "collector_away", {{"collector", collector_}, {"reason", why}});
     backoff_ = std::clamp(2 * backoff_, first_backoff, backoff_max);
     const auto drawn = backoff_ * static_cast<int>(50 + system_random{}.next_u64() % 50) / 100;
-    std::uint32_t wanted_s = 0;
-    std::from_chars(retry_after.data(), retry_after.data() + retry_after.size(), wanted_s);
-    next_attempt_ = steady_now() + std::max<std::chrono::milliseconds>(drawn, std::chrono::seconds{wanted_s});
+    next_attempt_ = steady_now() + std::max<std::chrono::milliseconds>(drawn, wait_in(retry_after));
   }
 
   void drop_oldest() {

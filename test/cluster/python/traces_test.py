@@ -1,9 +1,12 @@
 """Traces through processes in C++ and Python, and `hanse trace`. Usage: run.sh HANSE traces_test.py"""
 
 import asyncio
+import email.utils
 import http.server
 import json
 import re
+import shutil
+import ssl
 import subprocess
 import threading
 import time
@@ -193,8 +196,10 @@ class TraceTest(NodeTest):
 class Collector(http.server.ThreadingHTTPServer):
     """Takes spans by OTLP over HTTP, or answers with `status`."""
 
-    def __init__(self):
+    def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), CollectorRequest)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.status, self.spans = 200, []
         self.answer, self.delay, self.retry_after, self.requests = b"", 0, "", []
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -277,6 +282,13 @@ class CollectorTest(NodeTest):
         await wait_for(lambda: len(self.collector.requests) > 2)
         self.assertGreaterEqual(self.collector.requests[2][0] - self.collector.requests[0][0], 3)
 
+    async def test_each_node_waits_until_the_date_that_the_collector_names(self):
+        began = time.monotonic()
+        self.collector.status, self.collector.retry_after = 503, email.utils.formatdate(time.time() + 7, usegmt=True)
+        await self.call(0)
+        await wait_for(lambda: len(self.collector.requests) > 2)
+        self.assertGreaterEqual(self.collector.requests[2][0] - began, 6)
+
     async def test_spans_that_the_collector_rejects_in_part_are_logged(self):
         self.collector.answer = b'{"partialSuccess": {"rejectedSpans": "1", "errorMessage": "too old"}}'
         await self.call(0)
@@ -286,6 +298,53 @@ class CollectorTest(NodeTest):
         self.collector.status = 404
         await self.call(0)
         await wait_for(lambda: "spans_dropped" in self.log())
+
+
+@unittest.skipUnless(shutil.which("openssl"), "openssl is not installed")
+class CollectorWithTlsTest(NodeTest):
+    def certify(self, name, *options):
+        """Returns a file with a new key and its certificate."""
+        file = self.folder / f"{name}.pem"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={name}", "-keyout", file, "-out", file,
+                        *options], check=True, capture_output=True)
+        return file
+
+    async def export(self, host, certified_name, issuer="trusted"):
+        """Lets a node send a span to a collector that has a certificate for this name."""
+        authorities = {name: self.certify(name) for name in ("trusted", "unknown")}
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.certify("collector", "-CA", authorities[issuer], "-addext", f"subjectAltName={certified_name}"))
+        self.names = []
+        tls.sni_callback = lambda _, name, __: self.names.append(name)
+        self.collector = self.enterContext(Collector(tls))
+        self.addCleanup(self.collector.shutdown)
+        self.enterContext(unittest.mock.patch.dict("os.environ", SSL_CERT_FILE=str(authorities["trusted"])))
+        await self.start(traces={"collector": f"https://{host}:{self.collector.server_port}"}, engines=[{"name": "sums", "type": "calculator"}])
+        await self.shell("send", "sums", "--protocol", "calculator/1.0", "--body", '["add", 1, 2]', "--expect-reply")
+
+    async def assert_refused(self, reason):
+        log = self.folder / "a/log"
+        await wait_for(lambda: "collector_away" in log.read_text())
+        self.assertRegex(log.read_text(), reason)
+        self.assertEqual(self.collector.requests, [])
+
+    async def test_spans_reach_a_collector_by_its_name(self):
+        await self.export("localhost", "DNS:localhost")
+        await wait_for(lambda: self.collector.spans)
+        self.assertEqual(set(self.names), {"localhost"})
+
+    async def test_spans_reach_a_collector_by_its_address(self):
+        await self.export("127.0.0.1", "IP:127.0.0.1")
+        await wait_for(lambda: self.collector.spans)
+        self.assertEqual(set(self.names), {None})
+
+    async def test_a_certificate_for_another_name_is_refused(self):
+        await self.export("localhost", "DNS:other.test")
+        await self.assert_refused("(?i)hostname mismatch")
+
+    async def test_a_certificate_of_an_unknown_authority_is_refused(self):
+        await self.export("localhost", "DNS:localhost", "unknown")
+        await self.assert_refused("issuer certificate.*SSL_CERT_FILE")
 
 
 if __name__ == "__main__":
