@@ -17,7 +17,7 @@ async def echoes_over_http(inputs: Inputs, under_way: int, rig: Rig) -> None:
     server, said = rig.start_server([*words, "--directory", rig.scratch / "http"], b"calls as")
     rig.count_process(server.pid)
     port = int(re.findall(rb"127.0.0.1:(\d+)", said)[0])
-    head = f"POST /echo/echo HTTP/1.1\r\nAuthorization: Bearer {(rig.scratch / 'http' / f'{rig.name}.token').read_text().strip()}\r\n".encode()
+    head = f"POST /echo/echo HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {(rig.scratch / 'http' / f'{rig.name}.token').read_text().strip()}\r\n".encode()
     idle = [await asyncio.open_connection("127.0.0.1", port) for _ in range(under_way)]
 
     async def echo(value: Any) -> Any:
