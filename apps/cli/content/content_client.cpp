@@ -13,21 +13,31 @@ namespace {
 constexpr std::size_t stream_step_bytes = 256 << 10;
 
 /// Sends a request with one end of a pair of sockets, while `use` works at the other. `use` fails with `link_closed` if
-/// the node has stopped reading, and the node's error then says why.
+/// the node has stopped reading or has answered, and the node's error then says why.
 template <request_type Request>
-expected<typename Request::reply> ask_with_stream(const content_client& client, const Request& request,
-                                                  const std::function<expected<unit>(int socket)>& use) {
+expected<typename Request::reply>
+ask_with_stream(const content_client& client, const Request& request,
+                const std::function<expected<unit>(int socket, const stop_event& has_answer)>& use) {
   int ends[2] = {-1, -1};
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return io_failure("a pair of sockets", errno);
-  const unique_fd ours{ends[0]}, theirs{ends[1]};
-  auto asked = std::async(std::launch::async, [&] {
+  stop_event has_answer;
+  const unique_fd theirs{ends[1]};
+  std::future<expected<typename Request::reply>> asked;
+  unique_fd ours{ends[0]};
+  // If our end closes with this byte unread, the node reads an error, which it cannot take for the end of the file.
+  if (std::is_same_v<Request, content_put_request>) HANSE_CHECK(send_some(theirs.get(), as_byte_view("!")));
+  asked = std::async(std::launch::async, [&] {
     auto answer = client.ask(request, theirs.get());
-    ::shutdown(theirs.get(), SHUT_RDWR); // ends the stream
+    ::shutdown(theirs.get(), SHUT_WR); // ends the stream from the node
+    has_answer.set();
     return answer;
   });
-  const auto used = use(ours.get());
-  ::shutdown(ours.get(), SHUT_RDWR); // the node removes an incomplete folder before it answers
-  auto answer = asked.get();
+  const auto used = use(ours.get(), has_answer);
+  if (used)
+    ::shutdown(ours.get(), SHUT_RDWR);
+  else
+    ours.reset();
+  auto answer = asked.get(); // the node removes incomplete content before it answers
   if (!used && (answer || used.error() != errc::link_closed)) return used.error();
   return answer;
 }
@@ -53,33 +63,47 @@ expected<content_get_request::reply> content_client::get_file(const content_get_
   return answer;
 }
 
+expected<content_put_request::reply>
+content_client::put_stream(const content_put_request& request,
+                           const std::function<expected<std::size_t>(std::span<std::byte>)>& read) const {
+  return ask_with_stream(*this, request, [&](int stream, const stop_event& has_answer) -> expected<unit> {
+    for (bytes buffer(stream_step_bytes);;) {
+      HANSE_TRY(const auto size, read(buffer));
+      if (size == 0) return ok();
+      if (!send_all(stream, byte_view{buffer}.first(size), &has_answer, steady_time::max())) return errc::link_closed;
+    }
+  });
+}
+
+expected<unit> content_client::get_stream(const content_get_request& request,
+                                          const std::function<expected<unit>(byte_view)>& write) const {
+  HANSE_CHECK(ask_with_stream(*this, request, [&](int stream, const stop_event&) -> expected<unit> {
+    for (bytes buffer(stream_step_bytes);;) {
+      const auto size = ::read(stream, buffer.data(), buffer.size());
+      if (size == 0) return ok();
+      if (size < 0 && errno != EINTR) return io_failure("the stream from the node", errno);
+      if (size > 0) HANSE_CHECK(write(byte_view{buffer}.first(static_cast<std::size_t>(size))));
+    }
+  }));
+  return ok();
+}
+
 expected<content_put_request::reply> content_client::put_folder(content_put_request request,
                                                                 internal::folder_reader& folder,
                                                                 const std::function<void()>& on_step) const {
   request.is_folder = true;
-  return ask_with_stream(*this, request, [&](int stream) -> expected<unit> {
-    for (bytes buffer(stream_step_bytes);; on_step()) {
-      HANSE_TRY(const auto size, folder.read(buffer));
-      if (size == 0) return ok();
-      for (auto rest = byte_view{buffer}.first(size); !rest.empty();) {
-        const auto sent = ::send(stream, rest.data(), rest.size(), MSG_NOSIGNAL);
-        if (sent < 0 && errno != EINTR) return errc::link_closed;
-        if (sent > 0) rest = rest.subspan(static_cast<std::size_t>(sent));
-      }
-    }
+  return put_stream(request, [&](std::span<std::byte> to) {
+    on_step();
+    return folder.read(to);
   });
 }
 
 expected<unit> content_client::get_folder(content_get_request request, internal::folder_writer& folder,
                                           const std::function<void()>& on_step) const {
   request.is_folder = true;
-  HANSE_CHECK(ask_with_stream(*this, request, [&](int stream) -> expected<unit> {
-    for (bytes buffer(stream_step_bytes);; on_step()) {
-      const auto size = ::read(stream, buffer.data(), buffer.size());
-      if (size == 0) return ok();
-      if (size < 0 && errno != EINTR) return io_failure("the stream from the node", errno);
-      if (size > 0) HANSE_CHECK(folder.write(byte_view{buffer}.first(static_cast<std::size_t>(size))));
-    }
+  HANSE_CHECK(get_stream(request, [&](byte_view part) {
+    on_step();
+    return folder.write(part);
   }));
   return folder.finish();
 }

@@ -1,6 +1,6 @@
-// Passes files and folders to and from a running node, for `hanse put` and `hanse get`. This process opens them, so the
-// user's rights and view of the file system count. The node gets a descriptor: that of a file, or a socket with the
-// stream of a folder.
+// Passes files and folders to and from a running node, for `hanse put`, `hanse get` and `hanse http`. This process
+// opens them, so the user's rights and view of the file system count. The node gets a descriptor: that of a file, or a
+// socket with a stream.
 #pragma once
 
 #include "hanse/actors/blocks/internal/folder_files.hpp"
@@ -26,7 +26,15 @@ struct content_client {
   expected<content_get_request::reply> get_file(const content_get_request& request,
                                                 const std::filesystem::path& file) const;
 
-  /// These two call `on_progress` from another thread, and `on_step` from the caller's.
+  // The next four call `on_progress` from another thread, and the other functions from the caller's.
+
+  /// Stores what `read` gives until it returns 0. If `read` fails or this process dies before, the node stores nothing.
+  expected<content_put_request::reply>
+  put_stream(const content_put_request& request,
+             const std::function<expected<std::size_t>(std::span<std::byte>)>& read) const;
+  expected<unit> get_stream(const content_get_request& request,
+                            const std::function<expected<unit>(byte_view)>& write) const;
+
   expected<content_put_request::reply> put_folder(content_put_request request, internal::folder_reader& folder,
                                                   const std::function<void()>& on_step) const;
   expected<unit> get_folder(content_get_request request, internal::folder_writer& folder,
