@@ -52,7 +52,7 @@ private:
   /// The reader bounds the recursion.
   void write(const shape& type, msgpack_reader& in) {
     const auto next = in.peek().value_or(token_kind::nil);
-    if (type.kind == shape::variant && !is_cpp_) return write(alternative_for(type, in), in);
+    if (type.kind == shape::variant && !is_cpp_) return write_union(type, in);
     switch (next) {
     case token_kind::nil:
       in.raw(); // also reports a byte that begins no value
@@ -80,6 +80,14 @@ private:
     case token_kind::map:
       return write_map(type, in);
     }
+  }
+
+  void write_union(const shape& type, msgpack_reader& in) {
+    const auto& alternative = alternative_for(type, in);
+    const auto at = out.size();
+    write(alternative, in);
+    if (alternative.kind == shape::integer && out[at] == '"' && spells_integers(type))
+      out.insert(at, "{\"$integer\":") += '}';
   }
 
   void write_integer(auto number, bool as_text) {
@@ -317,12 +325,25 @@ private:
 
 } // namespace
 
+bool spells_integers(const shape& variant) {
+  const auto has = [&variant](shape::kind_type kind) {
+    return std::ranges::contains(variant.parts, kind, [](const part& p) { return p.type->kind; });
+  };
+  return has(shape::integer) && (has(shape::text) || has(shape::binary) || has(shape::any));
+}
+
 expected<std::string> json_of_results(const interface& engine, const handler& h, byte_view body) {
   auto in = reader_of_values(body);
   result_writer writer{engine.is_cpp};
   writer.write_results(h, in);
   HANSE_CHECK(in.finish());
   return std::move(writer.out);
+}
+
+expected<std::string> json_of_values(byte_view body) {
+  handler any{};
+  any.results_vary = true;
+  return json_of_results(interface{}, any, body);
 }
 
 } // namespace hanse::app::ingress

@@ -192,7 +192,10 @@ private:
     return true;
   }
 
+  static bool is_spelt_integer(const json& value) { return value.contains("$integer") && value.size() == 1; }
+
   bool write_integer(const shape& type, const json& value) {
+    if (is_spelt_integer(value)) return write_integer(type, value.front());
     std::optional<json> number;
     if (const auto* text = value.get_ptr<const std::string*>())
       number = text->starts_with('-') ? whole_number_in<std::int64_t>(*text) : whole_number_in<std::uint64_t>(*text);
@@ -360,6 +363,7 @@ private:
     if (value.is_number_float() && has(shape::real)) return write_scalar(value);
     std::string problems;
     for (const auto& alternative : type.parts) {
+      if (is_spelt_integer(value) && has(shape::integer) && alternative.type->kind != shape::integer) continue;
       bytes written;
       if (write_apart(written, [&] { return write(*alternative.type, value); })) {
         out.raw(written);
