@@ -2,13 +2,16 @@
 #pragma once
 
 #include "hanse/cli/http/node_link.hpp"
+#include "hanse/control/socket_memory.hpp"
 
 namespace hanse::app::ingress {
 
-/// Less than the limit on connections, so that streams leave threads for calls.
+/// Less than the limit on connections, so that streams leave some for calls.
 inline constexpr std::size_t http_streams_max = 256;
 
-/// Subscribes, and returns the stream or a refusal. The subscription ends with the response. `node` must outlive it.
-http_response stream_topic(node_link& node, const std::string& topic, const http_request& request);
+/// Returns the stream or a refusal. Events count against `memory` until the client has taken them. All arguments must
+/// outlive the response.
+http_response stream_topic(node_link& node, memory_share& memory, const std::string& topic,
+                           const http_request& request);
 
 } // namespace hanse::app::ingress

@@ -12,20 +12,19 @@
 #include "hanse/text/text_file.hpp"
 
 #include <charconv>
-#include <set>
+#include <ranges>
 
 namespace hanse::app::ingress {
 namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t http_body_max = 4 << 20; ///< bytes; its parsed JSON can take 30 times as much
 constexpr std::size_t http_connections_max = 1024;
 constexpr std::size_t secret_size_min = 32;         ///< characters of a token that the operator has written
 constexpr std::chrono::seconds predecessor_wait{3}; ///< for the node to end the engine of this command's last run
 
 struct http_options {
-  std::vector<std::string> engines, domains, topics;
+  std::vector<std::string> engines, domains, topics, files;
   std::string listen = "127.0.0.1:8780", name = "http", directory, access_log;
   std::uint32_t timeout_s = 30;
 };
@@ -62,7 +61,6 @@ expected<http_settings> read_address(const std::string& text) {
   const auto colon = text.rfind(':');
   http_settings made{.host = text.substr(0, colon),
                      .advice = "choose another one with --listen",
-                     .body_max = http_body_max,
                      .connections_max = http_connections_max};
   if (made.host.starts_with('[') && made.host.ends_with(']')) made.host = made.host.substr(1, made.host.size() - 2);
   const auto [end, why] = std::from_chars(text.data() + (colon + 1), text.data() + text.size(), made.port);
@@ -104,6 +102,12 @@ expected<identity> await_engine(node_link& node) {
   }
 }
 
+/// Hides each segment that is long enough for a token or a capability, which a client may put there by mistake.
+std::string without_secrets(std::string_view path) {
+  const auto shown = [](auto segment) { return segment.size() < secret_size_min ? std::string_view{segment} : "…"; };
+  return {std::from_range, path | std::views::split('/') | std::views::transform(shown) | std::views::join_with('/')};
+}
+
 /// A line has neither headers nor the query, so no token reaches the file.
 expected<unit> add_access_log(http_handlers& handlers, const std::string& path) {
   auto* const opened = std::fopen(path.c_str(), "ae");
@@ -112,7 +116,7 @@ expected<unit> add_access_log(http_handlers& handlers, const std::string& path) 
                                                                                 std::chrono::microseconds took) {
     const nlohmann::json line{{"time_ms", wall_clock_ms()},
                               {"method", request.method},
-                              {"path", request.path()},
+                              {"path", without_secrets(request.path())},
                               {"status", status},
                               {"took_us", took.count()}};
     if (std::fputs((to_line(line) + '\n').c_str(), file.get()) < 0 || std::fflush(file.get()) != 0)
@@ -121,8 +125,9 @@ expected<unit> add_access_log(http_handlers& handlers, const std::string& path) 
   return ok();
 }
 
-expected<unit> serve_until_stopped(command_context& c, const http_options& o, const http_settings& address,
-                                   route_settings settings) {
+/// Runs as the first fiber of a loop.
+expected<unit> serve_until(const stop_event& stop, command_context& c, const http_options& o,
+                           const http_settings& address, route_settings settings) {
   const auto directory =
       o.directory.empty() ? default_node_directory().parent_path() / "hanse-http" : fs::path{o.directory};
   std::error_code ignored; // the next step reports it
@@ -133,7 +138,6 @@ expected<unit> serve_until_stopped(command_context& c, const http_options& o, co
   HANSE_TRY(const auto secret, secret_in(directory / (o.name + ".secret")));
 
   raise_descriptor_limit();
-  stop_signals signals;
   node_link node{client_socket_of(c), o.name, secret};
   HANSE_TRY(const auto caller, await_engine(node));
   auto handlers = make_routes(node, std::move(settings));
@@ -147,24 +151,45 @@ expected<unit> serve_until_stopped(command_context& c, const http_options& o, co
           << "\ncalls as  " << to_string(caller) << '\n';
   });
   c.out.flush();
-  signals.wait(stop_event{});
-  signals.unblock(); // a second signal does not wait for the open calls
+  while (!stop.is_set()) fiber_loop::current()->pause();
   return ok();
 }
 
+/// The loop has a thread of its own, because each fiber would keep the signals blocked.
+expected<unit> run_until_signal(const std::function<expected<unit>(const stop_event&)>& serve) {
+  HANSE_TRY(const auto loop, fiber_loop::create());
+  stop_signals signals;
+  stop_event stop;
+  auto served = ok();
+  std::thread serving{[&] {
+    loop->run([&] { served = serve(stop); });
+    stop.set();
+  }};
+  signals.wait(stop);
+  signals.unblock(); // a second signal does not wait for the open calls
+  stop.set();
+  loop->wake_all();
+  serving.join();
+  return served;
+}
+
 void serve_http(command_context& c, const http_options& o) {
-  route_settings settings{{}, {}, {}, std::chrono::seconds{o.timeout_s}};
-  for (const auto& added : {add_names(settings.services, o.engines, false),
-                            add_names(settings.services, o.domains, true), add_names(settings.topics, o.topics, false)})
+  route_settings settings{{}, {}, std::chrono::seconds{o.timeout_s}};
+  for (const auto& added :
+       {add_names(settings.services, o.engines, false), add_names(settings.services, o.domains, true),
+        add_names(settings.topics, o.topics, false), add_names(settings.file_domains, o.files, false)})
     if (!added) return c.usage_error(added.error().detail);
-  if (settings.services.empty() && settings.topics.empty())
-    return c.usage_error("name an engine, a --domain or a --topic");
+  if (settings.services.empty() && settings.topics.empty() && o.files.empty())
+    return c.usage_error("name an engine, a --domain, a --topic or --files");
+  if (!o.files.empty() && std::ranges::contains(settings.services, "files", &service_name::path))
+    return c.usage_error("--files takes the path /files; give that engine or domain another one with PATH=");
   if (!is_plain_name(o.name)) return c.usage_error("--name may have only letters, digits, '-', '_' and '.'");
   if (!c.nodes.empty()) return c.usage_error("this command needs a node on this machine, so it takes no --node");
   const auto address = read_address(o.listen);
   if (!address) return c.usage_error(address.error().detail);
-  if (const auto served = serve_until_stopped(c, o, *address, std::move(settings)); !served)
-    c.fail("serve HTTP", served.error());
+  const auto served =
+      run_until_signal([&](const stop_event& stop) { return serve_until(stop, c, o, *address, settings); });
+  if (!served) c.fail("serve HTTP", served.error());
 }
 
 } // namespace
@@ -173,7 +198,7 @@ void serve_http(command_context& c, const http_options& o) {
 namespace hanse::app {
 
 void add_http_command(CLI::App& program, command_context& context) {
-  auto [http, o] = add_command(program, context, "http", "Let any program call engines and follow topics over HTTP",
+  auto [http, o] = add_command(program, context, "http", "Let any program use engines, topics and files over HTTP",
                                ingress::serve_http, "Example:\n  hanse http lots --topic recalls");
   http.add_option("ENGINE", o.engines,
                   "An engine to serve: NAME, NODE/NAME or an identity; PATH=ENGINE chooses its path");
@@ -182,6 +207,9 @@ void add_http_command(CLI::App& program, command_context& context) {
       ->allow_extra_args(false);
   http.add_option("--topic", o.topics, "Serve a topic as server-sent events")
       ->type_name("TOPIC")
+      ->allow_extra_args(false);
+  http.add_option("--files", o.files, "Let clients put and fetch files in a domain")
+      ->type_name("DOMAIN")
       ->allow_extra_args(false);
   http.add_option("--listen", o.listen, "Where to listen; the port 0 takes a free one")
       ->type_name("HOST:PORT")

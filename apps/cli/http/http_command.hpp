@@ -1,4 +1,4 @@
-// hanse http: lets any program call engines and follow topics over HTTP.
+// hanse http: lets any program use engines, topics and files over HTTP.
 #pragma once
 
 #include "hanse/cli/command.hpp"

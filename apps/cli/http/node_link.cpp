@@ -5,10 +5,9 @@
 #include "hanse/control/requests/programs.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 
-#include <future>
+#include <map>
 #include <sys/socket.h>
 #include <thread>
-#include <unordered_map>
 
 namespace hanse::app::ingress {
 namespace {
@@ -23,7 +22,7 @@ constexpr std::chrono::milliseconds verdict_wait{250}; ///< after a call's timeo
 /// which costs far less than taking them one by one.
 constexpr std::size_t busy_calls = 8;
 constexpr std::chrono::microseconds gathering_time{300};
-constexpr std::size_t gathered_body_max = 16 << 10; ///< bytes; a larger call goes alone, which bounds a frame
+constexpr std::size_t gathered_bytes_max = 64 << 10; ///< after so many, the next call begins another frame
 
 failure failure_in(const json& reported) {
   const auto told = reported.value("outcome", "");
@@ -35,16 +34,13 @@ failure failure_in(const json& reported) {
 
 } // namespace
 
-class node_link::session {
+/// One fiber writes to the node, and one reads from it. They end when the session closes.
+class node_link::session : public std::enable_shared_from_this<session> {
 public:
   explicit session(unique_fd socket) : channel_(std::move(socket), message_reader{2 * request_depth_max}, nullptr) {}
-  ~session() {
-    hang_up();
-    if (reader_.joinable()) reader_.join();
-  }
 
   identity engine;
-  std::atomic<bool> is_open = true;
+  bool is_open = true;
 
   expected<unit> start(const std::string& name, const std::string& secret) {
     HANSE_CHECK(exchange({{"command", frames_command}}));
@@ -55,25 +51,31 @@ public:
     HANSE_TRY(const auto announced, exchange(request));
     HANSE_TRY(const auto announcement, read_reply<engine_announcement>(announced));
     engine = announcement.engine;
-    reader_ = std::thread{[this] { read_until_closed(); }};
-    return ok();
+    auto started = loop_.start([self = shared_from_this()] { self->read_until_closed(); });
+    if (started) started = loop_.start([self = shared_from_this()] { self->write_until_closed(); });
+    if (!started) close();
+    return started;
+  }
+
+  void close() {
+    ::shutdown(channel_.socket(), SHUT_RDWR);
+    is_open = false;
+    wake_writer_();
+    for (const auto& [id, waiter] : waiting_) waiter->wake();
   }
 
   control_result ask(json request) {
-    HANSE_TRY(auto ticket, open_ticket());
-    request["channel"] = ticket.id;
-    write(request);
-    HANSE_TRY(auto line, await(ticket, node_timeout));
+    request["channel"] = ++last_id_;
+    ticket own{last_id_, std::move(request)};
+    HANSE_TRY(auto line, await(own, node_timeout));
     return *take_result(line);
   }
 
-  call_result call(const outgoing_call& c) {
-    auto ticket = open_ticket();
-    if (!ticket) return {.failed = failure{ticket.error()}};
+  call_result call(outgoing_call c) {
     json item(json::value_t::object);
-    item["id"] = ticket->id;
-    item["to"] = c.to;
-    item["protocol"] = c.protocol;
+    item["id"] = ++last_id_;
+    item["to"] = std::move(c.to);
+    item["protocol"] = std::move(c.protocol);
     item["msgpack"] = binary_of(c.body);
     item["timeout_ms"] = c.timeout.count();
     if (!c.traceparent.empty()) item["traceparent"] = c.traceparent;
@@ -81,8 +83,11 @@ public:
       item["idempotency_key"] = c.idempotency_key;
       item["reliable"] = true;
     }
-    write_call(std::move(item), ticket->is_busy && c.body.size() <= gathered_body_max);
-    auto answer = await(*ticket, c.timeout + verdict_wait);
+    ticket own{last_id_, std::move(item), std::exchange(c.body, {}).size()};
+    ++open_calls_;
+    auto answer = await(own, c.timeout + verdict_wait);
+    --open_calls_;
+    if (!answer && own.id > last_written_id_) return {.failed = failure{answer.error()}};
     if (answer.code() == errc::timed_out)
       return {.failed = failure{{errc::timed_out, "no answer within --timeout"}, outcome::in_doubt}};
     if (!answer) return {.failed = failure{{errc::in_doubt, answer.error().detail}, outcome::in_doubt}};
@@ -92,16 +97,14 @@ public:
   }
 
 private:
-  /// Calls and requests draw their ids and channels from one counter, so that they share one table.
-  struct reply_ticket {
+  /// A call or a request that waits for its reply. Both draw their ids from one counter, so that they share one table.
+  struct ticket {
     std::uint64_t id;
-    std::future<expected<json>> reply;
-    bool is_busy;
+    json message;                               ///< until it is written
+    std::optional<std::size_t> call_bytes = {}; ///< only for a call
+    std::function<void()> wake = fiber_loop::current()->waker();
+    json reply = {};
   };
-
-  static error closed() { return {errc::link_closed, "the connection to the node has closed"}; }
-
-  void hang_up() { ::shutdown(channel_.socket(), SHUT_RDWR); }
 
   /// Returns the first line that the node writes for a request. Only for the time before the reader starts.
   control_result exchange(const json& request) {
@@ -112,48 +115,57 @@ private:
     return std::move(line.message);
   }
 
-  expected<reply_ticket> open_ticket() {
-    const std::lock_guard lock{mutex_};
-    if (!is_open) return closed();
-    const auto id = ++last_id_;
-    return reply_ticket{id, waiting_[id].get_future(), waiting_.size() > busy_calls};
-  }
-
-  expected<json> await(reply_ticket& ticket, std::chrono::milliseconds timeout) {
-    if (ticket.reply.wait_for(timeout) == std::future_status::ready) return ticket.reply.get();
-    const std::lock_guard lock{mutex_};
-    waiting_.erase(ticket.id);
+  expected<json> await(ticket& own, std::chrono::milliseconds timeout) {
+    if (own.id == last_written_id_ + 1) wake_writer_();
+    waiting_[own.id] = &own;
+    for (const auto deadline = steady_now() + timeout; own.reply.is_null() && is_open && steady_now() < deadline;)
+      loop_.pause(deadline);
+    waiting_.erase(own.id);
+    if (!own.reply.is_null()) return std::move(own.reply);
+    if (!is_open) return error{errc::link_closed, "the connection to the node has closed"};
     return error{errc::timed_out, "the node does not answer; see `hanse node doctor`"};
   }
 
-  /// A frame that was written in part spoils the connection. The reader then tells all that wait.
-  void write(const json& message) {
-    const std::lock_guard lock{writing_};
-    if (!channel_.write(message, steady_now() + node_timeout)) hang_up();
-  }
-
-  void write_call(json item, bool may_gather) {
+  /// Returns the next request, or the next calls together, or null.
+  json take_unwritten() {
+    json calls;
+    std::size_t size = 0;
+    for (auto next = waiting_.upper_bound(last_written_id_); next != waiting_.end(); ++next) {
+      auto& waiter = *next->second;
+      if (size >= gathered_bytes_max || (!waiter.call_bytes && !calls.empty())) break;
+      last_written_id_ = waiter.id;
+      if (!waiter.call_bytes) return std::move(waiter.message);
+      calls.push_back(std::move(waiter.message));
+      size += *waiter.call_bytes;
+    }
+    if (calls.empty()) return nullptr;
     json line(json::value_t::object);
     line["channel"] = engine_channel;
-    if (may_gather) {
-      std::unique_lock lock{mutex_};
-      gathered_.push_back(std::move(item));
-      if (gathered_.size() > 1) return; // the thread of the first call writes them all
-      lock.unlock();
+    line["calls"] = std::move(calls);
+    return line;
+  }
+
+  void write_until_closed() {
+    wake_writer_ = loop_.waker();
+    while (is_open) {
+      if (const auto line = take_unwritten(); !line.is_null()) {
+        if (!channel_.write(line, steady_now() + node_timeout)) close(); // a part of a frame spoils the connection
+        continue;
+      }
+      last_written_id_ = last_id_; // the others have given up
+      loop_.pause();
+      if (open_calls_ <= busy_calls) continue;
+      // The whole loop sleeps, so that it is not woken for each request. Then the other fibers read them all.
       std::this_thread::sleep_for(gathering_time);
-      lock.lock();
-      line["calls"] = std::exchange(gathered_, {});
-    } else {
-      line["calls"].push_back(std::move(item));
+      loop_.pause(steady_now());
     }
-    write(line);
   }
 
   void deliver(std::uint64_t id, json& reply) {
-    std::unique_lock lock{mutex_};
-    auto waiter = waiting_.extract(id);
-    lock.unlock();
-    if (waiter) waiter.mapped().set_value(std::move(reply));
+    const auto found = waiting_.find(id);
+    if (found == waiting_.end()) return;
+    found->second->reply = std::move(reply);
+    found->second->wake();
   }
 
   void read_until_closed() {
@@ -170,23 +182,23 @@ private:
       else if (const auto answers = line.find("answers"); answers != line.end())
         for (auto& answer : *answers) deliver(answer.value("id", std::uint64_t{0}), answer);
     }
-    hang_up();
-    const std::lock_guard lock{mutex_};
-    is_open = false;
-    for (auto& [id, waiter] : std::exchange(waiting_, {})) waiter.set_value(closed());
+    close();
   }
 
+  fiber_loop& loop_ = *fiber_loop::current();
   message_channel channel_;
-  std::thread reader_;
-  std::mutex writing_;
-  std::mutex mutex_; ///< guards the members below
-  std::uint64_t last_id_ = engine_channel;
-  std::unordered_map<std::uint64_t, std::promise<expected<json>>> waiting_;
-  json::array_t gathered_;
+  std::function<void()> wake_writer_ = [] {};
+  std::uint64_t last_id_ = engine_channel, last_written_id_ = engine_channel;
+  std::map<std::uint64_t, ticket*> waiting_;
+  std::size_t open_calls_ = 0;
 };
 
+node_link::~node_link() {
+  if (session_) session_->close();
+}
+
 expected<std::shared_ptr<node_link::session>> node_link::connected() {
-  const std::lock_guard lock{mutex_};
+  const std::lock_guard turn{connecting_};
   if (session_ && session_->is_open) return session_;
   auto socket = connect_local(socket_);
   if (!socket)
@@ -203,9 +215,9 @@ expected<identity> node_link::caller() {
   return now->engine;
 }
 
-call_result node_link::call(const outgoing_call& call) {
+call_result node_link::call(outgoing_call call) {
   const auto now = connected();
-  return now ? (*now)->call(call) : call_result{.failed = failure{now.error()}};
+  return now ? (*now)->call(std::move(call)) : call_result{.failed = failure{now.error()}};
 }
 
 control_result node_link::ask(nlohmann::json request) {

@@ -1,14 +1,37 @@
-// The one connection to the node's client socket, with the engine that makes all calls. Any thread may use it.
+// The one connection to the node's client socket, with the engine that makes all calls. Only the fibers of one
+// loop use it.
 #pragma once
 
 #include "hanse/cli/http/statuses.hpp"
 #include "hanse/control/requests/request.hpp"
+#include "hanse/control/tasks/fiber_loop.hpp"
 
 #include <chrono>
 #include <filesystem>
 #include <mutex>
 
 namespace hanse::app::ingress {
+
+/// A mutex that a fiber may hold while it waits.
+class fiber_mutex {
+public:
+  void lock() {
+    std::unique_lock guard{mutex_};
+    is_free_.wait(guard, [this] { return !is_locked_; });
+    is_locked_ = true;
+  }
+  void unlock() {
+    const std::lock_guard guard{mutex_};
+    is_locked_ = false;
+    is_free_.notify_all();
+  }
+  bool is_locked() const { return is_locked_; }
+
+private:
+  std::mutex mutex_;
+  task_condition is_free_;
+  bool is_locked_ = false;
+};
 
 struct outgoing_call {
   std::string to, protocol;
@@ -28,11 +51,14 @@ class node_link {
 public:
   node_link(std::filesystem::path socket, std::string engine_name, std::string secret)
       : socket_(std::move(socket)), engine_name_(std::move(engine_name)), secret_(std::move(secret)) {}
+  ~node_link();
+
+  const std::filesystem::path& socket() const { return socket_; }
 
   /// Connects if necessary, and returns the identity of the engine.
   expected<identity> caller();
 
-  call_result call(const outgoing_call& call);
+  call_result call(outgoing_call call);
 
   /// Sends a request on a channel of its own. Errors: the node's own, `unreachable`, `link_closed`, `timed_out`.
   control_result ask(nlohmann::json request);
@@ -49,7 +75,7 @@ private:
 
   const std::filesystem::path socket_;
   const std::string engine_name_, secret_;
-  std::mutex mutex_; ///< guards `session_`
+  fiber_mutex connecting_;
   std::shared_ptr<session> session_;
 };
 

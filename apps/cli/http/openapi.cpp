@@ -1,9 +1,12 @@
 #include "hanse/cli/http/openapi.hpp"
 
+#include "hanse/cli/http/body_to_json.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 
 #include <algorithm>
+#include <format>
 #include <map>
+#include <set>
 
 namespace hanse::app::ingress {
 namespace {
@@ -14,7 +17,8 @@ constexpr const char* document_frame = R"({
   "openapi": "3.1.0",
   "info": {"title": "Hanse", "version": "1"},
   "security": [{"token": []}],
-  "paths": {},
+  "paths": {"/healthz": {"get": {"operationId": "healthz", "security": [], "responses": {
+    "200": {"description": "The node answers."}, "default": {"$ref": "#/components/responses/Error"}}}}},
   "components": {
     "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
     "parameters": {
@@ -22,8 +26,7 @@ constexpr const char* document_frame = R"({
               "description": "The key of an object, which is the handler's first parameter."},
       "Idempotency-Key": {"name": "Idempotency-Key", "in": "header", "schema": {"type": "string"},
                           "description": "A repetition with the same key gets the first answer, and runs no handler."},
-      "traceparent": {"name": "traceparent", "in": "header", "schema": {"type": "string"}},
-      "Last-Event-ID": {"name": "Last-Event-ID", "in": "header", "schema": {"type": "string"}}
+      "traceparent": {"name": "traceparent", "in": "header", "schema": {"type": "string"}}
     },
     "responses": {
       "Error": {"description": "Repeat a call without an Idempotency-Key only if its outcome is `unhandled`.",
@@ -33,10 +36,58 @@ constexpr const char* document_frame = R"({
       "Error": {"type": "object", "required": ["error"], "properties": {"error": {
         "type": "object", "required": ["code", "detail", "outcome"],
         "properties": {"code": {"type": "string"}, "detail": {"type": "string"},
-                       "outcome": {"type": "string", "enum": ["unhandled", "failed", "in_doubt"]}}}}}
+                       "outcome": {"type": "string", "enum": ["unhandled", "failed", "in_doubt"]}}}}},
+      "Float": {"anyOf": [{"type": "number", "format": "double"}, {
+        "type": "object", "required": ["$float"], "additionalProperties": false,
+        "properties": {"$float": {"type": "string", "enum": ["inf", "-inf", "nan"]}}}]},
+      "LargeInteger": {"type": "object", "required": ["$integer"], "additionalProperties": false,
+                       "properties": {"$integer": {"type": "string", "pattern": "^-?[0-9]+$"}}},
+      "Event": {"type": "object", "required": ["publisher", "seq", "published_ms", "values"], "properties": {
+        "publisher": {"type": "string"}, "seq": {"type": "integer", "format": "int64"},
+        "published_ms": {"type": "integer", "format": "int64"},
+        "values": {"anyOf": [{"type": "array", "items": {}}, {
+          "type": "object", "required": ["$bytes"], "properties": {"$bytes": {"type": "string"}}}]}}},
+      "Gap": {"type": "object", "required": ["publisher", "epoch", "first", "last", "reason"], "properties": {
+        "publisher": {"type": "string"}, "epoch": {"type": "integer", "format": "int64"},
+        "first": {"type": "integer", "format": "int64"}, "last": {"type": "integer", "format": "int64"},
+        "reason": {"type": "string"}}}
     }
   }
 })";
+
+// OpenAPI describes a stream as the list of its items.
+constexpr const char* topic_operations = R"({"get": {
+  "operationId": "follow", "tags": ["topics"],
+  "parameters": [{"name": "Last-Event-ID", "in": "header", "schema": {"type": "string"}},
+                 {"name": "history", "in": "query", "schema": {"type": "integer", "format": "int32", "minimum": 0}}],
+  "responses": {"default": {"$ref": "#/components/responses/Error"}, "200": {
+    "description": "Server-sent events, each with JSON as its data.",
+    "content": {"text/event-stream": {"schema": {"type": "array", "items": {"oneOf": [
+      {"type": "object", "required": ["event", "data"],
+       "properties": {"event": {"const": "ready"}, "data": {"type": "object"}}},
+      {"type": "object", "required": ["data"],
+       "properties": {"event": {"const": "message"}, "data": {"$ref": "#/components/schemas/Event"}}},
+      {"type": "object", "required": ["event", "data"],
+       "properties": {"event": {"const": "gap"}, "data": {"$ref": "#/components/schemas/Gap"}}},
+      {"type": "object", "required": ["event", "data"],
+       "properties": {"event": {"const": "end"}, "data": {"$ref": "#/components/schemas/Error"}}}]}}}}}}
+}})";
+
+constexpr const char* file_operations = R"({"post": {
+  "operationId": "put", "tags": ["files"],
+  "parameters": [{"name": "lease_ms", "in": "query", "schema": {"type": "integer", "format": "int64", "minimum": 0}},
+                 {"name": "replicas", "in": "query", "schema": {"type": "integer", "format": "int32", "minimum": 0}}],
+  "requestBody": {"content": {"application/octet-stream": {"schema": {"format": "binary"}}}},
+  "responses": {"default": {"$ref": "#/components/responses/Error"}, "200": {
+    "description": "The file's capability and size.",
+    "content": {"application/json": {"schema": {"type": "object", "required": ["content", "bytes"], "properties": {
+      "content": {"type": "string"}, "bytes": {"type": "integer", "format": "int64"}}}}}}}
+}, "get": {
+  "operationId": "get", "tags": ["files"],
+  "parameters": [{"name": "Hanse-Capability", "in": "header", "required": true, "schema": {"type": "string"}}],
+  "responses": {"default": {"$ref": "#/components/responses/Error"}, "200": {
+    "description": "The file.", "content": {"application/octet-stream": {"schema": {"format": "binary"}}}}}
+}})";
 
 json reference_to(const std::string& component) {
   return {{"$ref", "#/components/" + component}};
@@ -108,9 +159,7 @@ private:
   json request_of(const handler& h, const std::vector<part>& given) {
     if (h.takes_bare(given)) return schema_of(*given[0].type);
     if (h.rest || (!h.has_names && !given.empty())) return tuple_of(given, h.rest);
-    auto made = object_of(given);
-    made["additionalProperties"] = false;
-    return made;
+    return object_of(given);
   }
 
   json results_of(const handler& h) {
@@ -135,7 +184,7 @@ private:
   }
 
   json object_of(const std::vector<part>& fields) {
-    json made{{"type", "object"}, {"properties", json::object()}};
+    json made{{"type", "object"}, {"properties", json::object()}, {"additionalProperties", false}};
     for (const auto& field : fields) {
       made["properties"][field.name] = field_of(field);
       if (!field.is_optional) made["required"].push_back(field.name);
@@ -144,8 +193,11 @@ private:
   }
 
   static json integer_of(const shape& type) {
-    if (type.max <= UINT32_MAX) return {{"type", "integer"}, {"minimum", type.min}, {"maximum", type.max}};
+    const auto* format = type.max <= INT32_MAX ? "int32" : type.name == "uint64" ? "uint64" : "int64";
+    if (type.max <= UINT32_MAX)
+      return {{"type", "integer"}, {"format", format}, {"minimum", type.min}, {"maximum", type.max}};
     return {{"type", json::array({"integer", "string"})},
+            {"format", format},
             {"pattern", "^-?[0-9]+$"},
             {"description", "An integer. Beyond 2^53 - 1, it is a string."}};
   }
@@ -166,7 +218,8 @@ private:
     for (int number = 2; schemas.contains(name); ++number) name = stem + std::to_string(number);
     schemas[name] = nullptr;
     names_[&type] = name;
-    const auto made = object_of(type.parts);
+    auto made = object_of(type.parts);
+    made["properties"]["$unknown"] = {{"description", "The fields of a later version. Send them back unchanged."}};
     for (const auto& [other, other_name] : names_)
       if (other_name != name && is_alike(*other, type) && schemas[other_name] == renamed(made, name, other_name)) {
         if (schemas.dump().find("/" + name + '"') != std::string::npos) break; // an inner struct refers to it
@@ -188,6 +241,7 @@ private:
     auto choices = json::array();
     for (const auto& alternative : type.parts)
       choices.push_back(engine_.is_cpp ? object_of({alternative}) : schema_of(*alternative.type));
+    if (!engine_.is_cpp && spells_integers(type)) choices.push_back(reference_to("schemas/LargeInteger"));
     return choices.empty() ? json::object() : any_of(choices);
   }
 
@@ -198,7 +252,7 @@ private:
     case shape::integer:
       return integer_of(type);
     case shape::real:
-      return of_type("number");
+      return reference_to("schemas/Float");
     case shape::text:
       return of_type("string");
     case shape::binary:
@@ -241,18 +295,28 @@ private:
   std::vector<const shape*> wrappers_;
 };
 
-json operation_of_topic(const std::string& name) {
-  const json stream{{"description", "Server-sent events of the types ready, message, gap and end."},
-                    {"content", {{"text/event-stream", {{"schema", of_type("string")}}}}}};
-  return {{"operationId", identifier_of("follow_" + name)},
-          {"tags", json::array({"topics"})},
-          {"parameters", json::array({reference_to("parameters/Last-Event-ID")})},
-          {"responses", {{"200", stream}, {"default", reference_to("responses/Error")}}}};
+void add_paths_below(json& document, const std::string& root, const std::vector<service_name>& names,
+                     const char* operations) {
+  for (const auto& name : names)
+    for (auto& operation : document["paths"][root + name.path] = json::parse(operations))
+      operation["operationId"] = identifier_of(operation["operationId"].get<std::string>() + '_' + name.path);
+}
+
+/// Different names can give one identifier, such as the handler visit_by_key and the handler visit with a key.
+void make_ids_unique(json& paths) {
+  std::set<std::string> taken;
+  for (auto& path : paths)
+    for (auto& operation : path) {
+      auto& id = operation["operationId"].get_ref<std::string&>();
+      const auto stem = id;
+      for (int number = 2; taken.contains(id); ++number) id = std::format("{}_{}", stem, number);
+      taken.insert(id);
+    }
 }
 
 } // namespace
 
-nlohmann::json openapi_document(std::deque<service>& services, const std::vector<service_name>& topics) {
+nlohmann::json openapi_document(std::deque<service>& services, const served_names& names) {
   auto document = json::parse(document_frame);
   std::string missing;
   for (auto& s : services) {
@@ -262,7 +326,9 @@ nlohmann::json openapi_document(std::deque<service>& services, const std::vector
       missing += "The paths of " + s.name.path + " are missing: " + to_string(found.error()) + ".\n";
   }
   if (!missing.empty()) document["info"]["description"] = missing;
-  for (const auto& topic : topics) document["paths"]["/topics/" + topic.path]["get"] = operation_of_topic(topic.path);
+  add_paths_below(document, "/topics/", names.topics, topic_operations);
+  add_paths_below(document, "/files/", names.file_domains, file_operations);
+  make_ids_unique(document["paths"]);
   return document;
 }
 

@@ -6,6 +6,6 @@
 namespace hanse::app::ingress {
 
 /// A service that does not answer has no paths, and the document's description names it.
-nlohmann::json openapi_document(std::deque<service>& services, const std::vector<service_name>& topics);
+nlohmann::json openapi_document(std::deque<service>& services, const served_names& names);
 
 } // namespace hanse::app::ingress

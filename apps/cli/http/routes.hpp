@@ -5,8 +5,7 @@
 
 namespace hanse::app::ingress {
 
-struct route_settings {
-  std::vector<service_name> services, topics;
+struct route_settings : served_names {
   std::string token;
   std::chrono::milliseconds timeout;
 };

@@ -105,22 +105,12 @@ expected<unit> ask_for_description(node_link& node, const identity& engine, foun
 
 expected<std::shared_ptr<const found_service>> service::recent() {
   const auto now = steady_now();
-  std::unique_lock lock{mutex_};
-  const auto last = last_;
-  if (last && now < searched_at_ + description_age_max) return last;
-  lock.unlock();
-  if (!last) return fresh(now);
-  const std::unique_lock turn{searching_, std::try_to_lock};
-  return turn ? search(now) : last;
+  return last_ && (now < searched_at_ + description_age_max || searching_.is_locked()) ? last_ : fresh(now);
 }
 
 expected<std::shared_ptr<const found_service>> service::fresh(steady_time since) {
   const std::lock_guard turn{searching_};
-  return search(since);
-}
-
-expected<std::shared_ptr<const found_service>> service::search(steady_time since) {
-  if (searched_at_ >= since) return last_; // only the holder of `searching_` changes these
+  if (searched_at_ >= since) return last_;
   const auto began = steady_now();
   auto found = [&]() -> expected<std::shared_ptr<const found_service>> {
     HANSE_TRY(const auto where, name.protocol.empty() ? find_engine(node_, name.target) : find_in_domain(node_, name));
@@ -138,7 +128,6 @@ expected<std::shared_ptr<const found_service>> service::search(steady_time since
     }
     return why;
   }();
-  const std::lock_guard lock{mutex_};
   searched_at_ = began;
   return last_ = std::move(found);
 }

@@ -15,31 +15,32 @@ struct service_name {
   std::string protocol = {}; ///< only for a domain
 };
 
+/// All that the operator has named.
+struct served_names {
+  std::vector<service_name> services, topics, file_domains;
+};
+
 struct found_service {
   std::string to, protocol, description;
   interface engine;
   steady_time asked_at;
 };
 
-/// Any thread may use it.
 class service {
 public:
   service(service_name given, node_link& node) : name(std::move(given)), node_(node) {}
 
   const service_name name;
 
-  /// Returns what was found within the last seconds. While one thread looks again, the others get the earlier result.
+  /// Returns what was found within the last seconds. While one fiber looks again, the others get the earlier result.
   expected<std::shared_ptr<const found_service>> recent();
 
   /// Returns what a search has found that began after `since`. Errors: `engine_down`, and those of a call.
   expected<std::shared_ptr<const found_service>> fresh(steady_time since);
 
 private:
-  expected<std::shared_ptr<const found_service>> search(steady_time since);
-
   node_link& node_;
-  std::mutex searching_;
-  std::mutex mutex_; ///< guards the members below
+  fiber_mutex searching_;
   expected<std::shared_ptr<const found_service>> last_ = errc::engine_down;
   steady_time searched_at_ = steady_time::min();
 };

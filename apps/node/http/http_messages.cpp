@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <boost/beast/core/string.hpp>
+#include <charconv>
+#include <format>
 #include <nlohmann/json.hpp>
 #include <ranges>
 
@@ -24,6 +26,15 @@ std::optional<std::string> http_request::parameter(std::string_view name) const 
     if (text.starts_with(std::string{name} + '=')) return percent_decoded(text.substr(name.size() + 1));
   }
   return std::nullopt;
+}
+
+expected<std::optional<std::uint64_t>> http_request::number(std::string_view name, std::uint64_t max) const {
+  const auto text = parameter(name);
+  if (!text) return std::optional<std::uint64_t>{};
+  std::uint64_t value = 0;
+  const auto [end, why] = std::from_chars(text->data(), text->data() + text->size(), value);
+  if (why == std::errc{} && end == text->data() + text->size() && value <= max) return std::optional{value};
+  return error{errc::bad_value, std::format("the parameter {} takes a number from 0 to {}", name, max)};
 }
 
 std::optional<std::string> percent_decoded(std::string_view text) {

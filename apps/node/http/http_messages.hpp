@@ -4,7 +4,9 @@
 #include "hanse/crypto/error.hpp"
 
 #include <functional>
+#include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 namespace hanse::app {
@@ -21,12 +23,21 @@ struct http_request {
   std::string method = "GET";
   std::string target = "/"; ///< it still has its percent signs and its query
   http_headers headers = {};
-  std::string body = {};
+  std::string body = {}; ///< for a client to send; a server's handler uses the next two
+
+  std::optional<std::uint64_t> body_size = {}; ///< unknown for a body in chunks
+
+  /// Reads the next part of the body, and returns its size. Only the last part leaves `to` unfilled.
+  /// Error: `truncated`.
+  std::function<expected<std::size_t>(std::span<std::byte> to)> read_body = {};
 
   std::string_view path() const { return std::string_view{target}.substr(0, target.find('?')); }
 
   /// Returns the percent-decoded value of the query parameter `name`, or nothing if the target lacks that parameter.
   std::optional<std::string> parameter(std::string_view name) const;
+
+  /// The same for a number from 0 to `max`. Error: `bad_value`.
+  expected<std::optional<std::uint64_t>> number(std::string_view name, std::uint64_t max) const;
 };
 
 /// Sends a part of a response at once. Returns false when the client has gone or the server stops, also for no text.
@@ -37,7 +48,12 @@ struct http_response {
   std::string body = {};
   std::string content_type = "application/json";
   http_headers headers = {};
-  std::function<void(const stream_writer&)> stream = {}; ///< writes in place of `body`, until the connection closes
+
+  /// Writes in place of `body`. If it fails, it returns another response. The client gets that one if nothing was
+  /// written yet, and otherwise sees the connection break.
+  std::function<std::optional<http_response>(const stream_writer&)> stream = {};
+
+  std::shared_ptr<void> kept = {}; ///< lives until the response is sent
 };
 
 /// Returns nothing if a percent sign lacks its two digits.

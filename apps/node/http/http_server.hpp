@@ -8,10 +8,11 @@
 
 namespace hanse::app {
 
-/// Many threads call these at once. A request with the method HEAD reaches them as a GET.
+/// All connections call these at once. A request with the method HEAD reaches them as a GET. If a handler leaves a
+/// part of the body unread, the connection closes after the response.
 struct http_handlers {
   std::function<http_response(const http_request&)> serve;
-  std::function<std::optional<http_response>(const http_request&)> screen = {}; ///< may refuse before the body is read
+  std::function<std::optional<http_response>(const http_request&)> screen = {}; ///< may refuse before any other check
   std::function<void(const http_request&, int status, std::chrono::microseconds took)> on_answer = {};
 };
 
@@ -19,8 +20,7 @@ struct http_settings {
   std::string host;
   std::uint16_t port = 0;           ///< 0 takes a free one
   std::string advice = {};          ///< what to do if the port is in use
-  std::size_t body_max = 1024;      ///< bytes
-  std::size_t connections_max = 64; ///< each has a thread
+  std::size_t connections_max = 64; ///< further ones get 503
   bool keeps_connections = true;    ///< for further requests
 };
 
@@ -30,6 +30,8 @@ struct http_server {
   std::uint16_t port = 0;
 };
 
+/// Each connection gets a thread. If the caller is a fiber of a `fiber_loop`, each gets a fiber of that loop instead.
+/// The handlers must then never block, and a fiber must destroy the server.
 /// Errors: `already_exists` (the port is in use), `permission_denied`, `io_error`.
 expected<std::unique_ptr<http_server>> listen_for_http(http_settings settings, http_handlers handlers);
 

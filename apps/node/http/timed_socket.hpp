@@ -2,7 +2,7 @@
 #pragma once
 
 #include "hanse/control/line_channel.hpp"
-#include "hanse/control/tasks/tasks.hpp"
+#include "hanse/control/tasks/fiber_loop.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
 #include <poll.h>
@@ -45,17 +45,20 @@ public:
   std::size_t write_some(const Buffers& from);
 
 private:
+  static constexpr unsigned operations_in_turn = 64; ///< more: a quick peer holds up the other fibers for longer
+
   std::size_t repeat(short events, error_code& failure, const auto& attempt) {
-    for (;;) {
+    if (auto* loop = fiber_loop::current(); loop && ++operations_ % operations_in_turn == 0) loop->pause(steady_now());
+    for (const auto until = std::min(deadline, steady_now() + silence_max);;) {
       const auto count = attempt();
       if (failure != boost::asio::error::would_block) return count;
-      const auto until = std::min(deadline, steady_now() + silence_max);
       if (await_socket(socket_.native_handle(), events, stop, until)) continue;
       failure = boost::asio::error::timed_out;
       return 0;
     }
   }
 
+  unsigned operations_ = 0;
   lowest_layer_type socket_;
 };
 

@@ -5,6 +5,8 @@ import dataclasses
 import http.client
 import json
 import os
+import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -12,7 +14,7 @@ import sys
 import unittest
 
 import hanse
-from kit import NodeTest, wait_for
+from kit import NodeTest, is_sanitized, wait_for
 
 PLUGIN = os.path.abspath(sys.argv.pop(1))
 
@@ -61,6 +63,29 @@ class Lots:
         raise AssertionError("a web client has reached a handler that has a rule")
 
 
+class Odd:
+    def label(self, caller, label: int | str) -> int | str:
+        return label
+
+    def kind(self, caller, label: int | str) -> str:
+        return type(label).__name__
+
+    def anything(self, caller, value):
+        return value
+
+    def halve(self, caller, number: float) -> float:
+        return number / 2
+
+    def zeros(self, caller, count: int) -> bytes:
+        return bytes(count)
+
+    def visit(self, caller, name: str) -> None:
+        pass
+
+    def visit_by_key(self, caller) -> None:
+        pass
+
+
 class Http(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
@@ -102,6 +127,36 @@ class Http(NodeTest):
             return response.status, json.load(response)
 
         return await asyncio.to_thread(exchange)
+
+    async def fetch(self, *request, **headers):
+        def exchange():
+            response = self.open(*request, **headers)
+            return response.status, response.read()
+
+        return await asyncio.to_thread(exchange)
+
+    def begin(self, line, rest="\r\n"):
+        """Returns a client that has sent a request or its beginning, and can hold little of the response."""
+        client = self.enterContext(socket.socket())
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        client.settimeout(60)
+        client.connect(("127.0.0.1", self.port))
+        client.sendall(f"{line}\r\nHost: a\r\nAuthorization: Bearer {self.token}\r\n{rest}".encode())
+        return client
+
+    async def status_at(self, client):
+        return int((await asyncio.to_thread(client.recv, 12, socket.MSG_WAITALL))[9:])
+
+    def figure(self, name, file="status"):
+        return int(re.search(name + r":\s*(\d+)", pathlib.Path(f"/proc/{self.server.pid}/{file}").read_text())[1])
+
+    def assert_grown_less(self, before_kib, mib):
+        if not is_sanitized():
+            self.assertLess(self.figure("VmHWM") - before_kib, mib << 10)
+
+    async def serve_files(self, *more):
+        self.stop(self.server)
+        await self.serve("--files", "food", *more)
 
     async def refusal(self, *request, **headers):
         status, body = await self.post(*request, **headers)
@@ -263,9 +318,138 @@ class Http(NodeTest):
         self.assertFalse({"/lots/erase_all", "/mirror/who"} & set(document["paths"]))
         self.assertEqual(document["components"]["schemas"]["lots_Lot"]["required"], ["product"])
 
+    async def test_the_openapi_document_says_what_is_sent(self):
+        await self.a.engine("odd/1.0", name="later")(Odd)
+        document = json.loads((await self.fetch("GET", "/openapi.json"))[1])
+        schemas = document["components"]["schemas"]
+        ids = [operation["operationId"] for path in document["paths"].values() for operation in path.values()]
+        with self.subTest("ids"):
+            self.assertEqual(sorted(ids), sorted(set(ids)))
+        with self.subTest("structs"):
+            self.assertEqual((schemas["lots_Lot"]["additionalProperties"], "$unknown" in schemas["lots_Lot"]["properties"]), (False, True))
+        with self.subTest("integers"):
+            self.assertEqual(schemas["lots_Lot"]["properties"]["grams"]["format"], "int64")
+        with self.subTest("floats"):
+            self.assertEqual(await self.post("/later/halve", [{"$float": "inf"}]), (200, {"$float": "inf"}))
+            self.assertIn("schemas/Float", str(document["paths"]["/later/halve"]["post"]["responses"]))
+            self.assertIn("$float", str(schemas["Float"]))
+        with self.subTest("events"):
+            await self.recalls.publish("recall")
+            stream = await asyncio.to_thread(self.open, "GET", "/topics/recalls?history=1")
+            line = await asyncio.to_thread(next, (line for line in stream if b"values" in line))
+            self.assertEqual(set(json.loads(line.removeprefix(b"data: "))), set(schemas["Event"]["required"]))
+            self.assertIn("schemas/Event", str(document["paths"]["/topics/recalls"]))
+
+    async def test_a_large_integer_stays_an_integer_in_a_union_with_text(self):
+        await self.a.engine("odd/1.0", name="later")(Odd)
+        digits = str(2**60 + 1)
+        self.assertEqual(await self.post("/later/label", [2**60 + 1]), (200, {"$integer": digits}))
+        self.assertEqual(await self.post("/later/kind", [{"$integer": digits}]), (200, "int"))
+        self.assertEqual([await self.post("/later/label", [label]) for label in (digits, 7)], [(200, digits), (200, 7)])
+
     async def test_many_clients_call_at_once(self):
         answers = await asyncio.gather(*(self.post("/lots/top/visit") for _ in range(100)))
         self.assertEqual(sorted(answers), [(200, count) for count in range(1, 101)])
+
+    async def test_a_connection_takes_no_thread_and_has_a_limit_on_its_headers(self):
+        clients = [self.begin("GET /healthz HTTP/1.1") for _ in range(50)]
+        self.assertEqual([await self.status_at(client) for client in clients], 50 * [200])
+        self.assertLess(self.figure("Threads"), 5)
+        self.assertEqual(await self.status_at(self.begin("GET /healthz HTTP/1.1", 300 * "a:\r\n" + "\r\n")), 400)
+
+    async def test_a_client_of_http_1_0_gets_no_chunks_and_may_keep_its_connection(self):
+        client = self.begin("GET /healthz HTTP/1.0", "Connection: keep-alive\r\nRange: pages=1\r\n\r\n")
+        self.assertRegex(await asyncio.to_thread(client.recv, 1000), b"(?s)^HTTP/1.1 200.*Connection: keep-alive")
+        with self.begin("GET /topics/recalls HTTP/1.0").makefile("rb") as stream:
+            self.assertNotIn(b"chunked", await asyncio.to_thread(b"".join, iter(stream.readline, b"\r\n")))
+            self.assertEqual(await asyncio.to_thread(stream.readline), b"retry: 1000\n")
+
+    async def test_a_stream_resumes_at_an_id_with_hundreds_of_publishers(self):
+        cursor = f"{self.recalls.identity};0" + "".join(f";{hanse.Key().identity}:0:1700000000000.1" for _ in range(350))
+        stream = await asyncio.to_thread(self.open, "GET", "/topics/recalls", Last_Event_ID=cursor)
+        self.assertEqual(await asyncio.to_thread(next, (line for line in stream if b"event" in line)), b"event: ready\n")
+
+    async def test_stalled_streams_leave_their_events_at_the_node(self):
+        before = self.figure("VmHWM")
+        self.assertEqual([await self.status_at(self.begin("GET /topics/recalls HTTP/1.1")) for _ in range(20)], 20 * [200])
+        stream = await asyncio.to_thread(self.open, "GET", "/topics/recalls")
+        for number in range(200):
+            await self.recalls.publish(number, 20_000 * "x")
+        await asyncio.to_thread(next, (line for line in stream if b'"values":[199' in line))
+        self.assert_grown_less(before, 15)
+
+    async def test_streams_end_while_large_events_fill_their_memory(self):
+        clients = [self.begin("GET /topics/recalls HTTP/1.1") for _ in range(20)]
+        self.assertEqual([await self.status_at(client) for client in clients], 20 * [200])
+        await self.recalls.publish(4_000_000 * "x")
+
+        def news(client):
+            text = b""
+            while not (found := re.search(b"values|queue_full", text)):
+                text += client.recv(1000) or self.fail(text)
+            return found[0]
+
+        self.assertEqual({await asyncio.to_thread(news, client) for client in clients}, {b"values", b"queue_full"})
+
+    async def test_large_calls_and_answers_have_a_bound_and_small_ones_pass(self):
+        await self.a.engine("odd/1.0", name="later")(Odd)
+        with self.subTest("answers"):
+            statuses = [await self.status_at(self.begin("POST /later/zeros HTTP/1.1", "Content-Length: 10\r\n\r\n[13000000]")) for _ in range(5)]
+            self.assertEqual((statuses[0], statuses[-1]), (200, 500))
+        stalled = [self.begin("POST /later/kind HTTP/1.1", f"Content-Length: {4 << 20}\r\n\r\n" + 40_000 * " ") for _ in range(8)]
+        self.assertEqual(await self.post("/later/kind", ["small"]), (200, "str"))
+        large = asyncio.create_task(self.post("/later/kind", [40_000 * "x"]))
+        self.assertFalse((await asyncio.wait([large], timeout=1))[0])
+        stalled[0].close()
+        self.assertEqual(await large, (200, "str"))
+
+    async def test_a_file_is_put_and_fetched_in_little_memory(self):
+        await self.serve_files()
+        before = self.figure("VmHWM")
+        for data in b"", os.urandom(24 << 20):
+            status, put = await self.fetch("POST", "/files/food?lease_ms=60000", iter([data]) if data else data)
+            self.assertEqual((status, json.loads(put)["bytes"]), (200, len(data)))
+            self.assertTrue(await self.fetch("GET", "/files/food", Hanse_Capability=json.loads(put)["content"]) == (200, data))
+        self.assert_grown_less(before, 12)
+        self.assertEqual(await self.fetch("HEAD", "/files/food", Hanse_Capability=json.loads(put)["content"]), (200, b""))
+
+    async def test_files_stay_within_the_named_domains_and_capabilities_out_of_the_log(self):
+        await self.a.create_domain("office")
+        await self.serve_files("--access-log", self.folder / "access.log")
+        secret = (await self.shell("put", "-", "--domain", "food", given="recipe")).strip()
+        self.assertEqual(await self.fetch("GET", "/files/food", Hanse_Capability=secret), (200, b"recipe"))
+        self.assertEqual((await self.fetch("GET", "/files/office", Hanse_Capability=secret))[0], 404)
+        await self.shell("remove", secret, "--domain", "food")
+        self.assertEqual((await self.fetch("GET", "/files/food", Hanse_Capability=secret))[0], 404)
+        self.assertEqual((await self.fetch("POST", "/files/office", b"a"))[0], 404)
+        self.assertEqual((await self.fetch("POST", "/files/food", b"a", Authorization=""))[0], 401)
+        self.assertEqual((await self.fetch("GET", f"/files/food?content={secret}"))[0], 400)
+        self.assertEqual((await self.fetch("GET", f"/files/food/{secret}/{self.token}"))[0], 404)
+        self.assertEqual(await self.refusal("/files/food?replicas=1", "a"), (422, "threshold_not_met", "failed"))
+        self.assertIn("urn:eris:", self.detail)
+        self.assertNotRegex((self.folder / "access.log").read_text(), f"eris|{self.token}")
+
+    async def test_a_broken_transfer_never_passes_for_a_whole_file(self):
+        async def await_blocks(are_stored):
+            async with asyncio.timeout(30):
+                while bool(await self.shell("block", "ls")) != are_stored:
+                    await asyncio.sleep(0.1)
+
+        await self.serve_files()
+        for break_off in socket.socket.close, lambda _: self.server.kill():
+            client = self.begin("POST /files/food HTTP/1.1", f"Content-Length: {64 << 20}\r\n\r\n")
+            await asyncio.to_thread(client.sendall, os.urandom(12 << 20))
+            await await_blocks(True)
+            break_off(client)
+            await await_blocks(False)
+        await self.serve("--files", "food")
+        capability = json.loads((await self.fetch("POST", "/files/food", os.urandom(4 << 20)))[1])["content"]
+        client = self.begin("GET /files/food HTTP/1.0", f"Hanse-Capability: {capability}\r\n\r\n")
+        self.assertEqual(await self.status_at(client), 200)
+        await self.shell("node", "stop")
+        with self.assertRaises(ConnectionResetError), client.makefile("rb") as rest:
+            await asyncio.to_thread(rest.read)
+        self.assertEqual(await self.refusal("/files/food", "a"), (503, "unreachable", "unhandled"))
 
     async def output_of(self, *words):
         if not shutil.which(words[0]):
@@ -275,6 +459,21 @@ class Http(NodeTest):
     async def test_curl_calls_an_engine(self):
         self.assertEqual(await self.output_of("curl", "-sf", "--noproxy", "*", "-H", f"Authorization: Bearer {self.token}", "-d",
                                               '{"times": 5}', f"{self.url}/lots/top/visit"), "5")
+
+    async def test_curl_puts_and_fetches_a_file(self):
+        await self.serve_files()
+        (self.folder / "report").write_text(text := 300_000 * "cake\n")
+        curl = "curl", "-sf", "--noproxy", "*", "-H", f"Authorization: Bearer {self.token}", f"{self.url}/files/food"
+        put = json.loads(await self.output_of(*curl, "-X", "POST", "-T", self.folder / "report"))
+        self.assertTrue(await self.output_of(*curl, "-H", f"Hanse-Capability: {put['content']}") == text)
+
+    async def test_nodejs_can_read_a_large_integer_without_a_declared_type(self):
+        await self.a.engine("odd/1.0", name="later")(Odd)
+        script = """const [url, token] = process.argv.slice(1)
+            const answer = await fetch(url, {method: "POST", headers: {Authorization: `Bearer ${token}`}, body: "[1152921504606846977]"})
+            console.log(JSON.parse(await answer.text(), (key, value, {source}) => /^-?\\d{16,}$/.test(source) ? BigInt(source) : value))"""
+        self.assertEqual(await self.output_of("node", "--input-type=module", "-e", script, f"{self.url}/later/anything", self.token),
+                         "1152921504606846977n\n")
 
     async def test_nodejs_calls_an_engine(self):
         script = """const [url, token] = process.argv.slice(1)
