@@ -4,6 +4,7 @@
 #include "hanse/control/tasks/tasks.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <format>
 #include <map>
 #include <set>
@@ -202,6 +203,21 @@ private:
             {"description", "An integer. Beyond 2^53 - 1, it is a string."}};
   }
 
+  /// Returns null unless a list of the members has all that is sent, which it lacks for flags or bytes.
+  static json enum_of(const shape& type) {
+    if (type.choices.empty() || type.is_flags) return nullptr;
+    json made = type.kind == shape::text ? of_type("string") : json::object();
+    if (type.kind == shape::integer) made = {{"type", "integer"}, {"format", integer_of(type)["format"]}};
+    for (const auto& member : type.choices) {
+      const auto value = json::parse(member.value_json, nullptr, false);
+      const bool is_large = value.is_number() && std::abs(value.get<double>()) > double{exact_integer_max};
+      if (!value.is_primitive() || is_large) return nullptr;
+      made["enum"].push_back(value);
+      if (!member.name.empty()) made["x-enum-varnames"].push_back(member.name);
+    }
+    return made;
+  }
+
   /// Whether two structs that have one name are the same, as far as their outermost level shows.
   static bool is_alike(const shape& a, const shape& b) {
     return a.name == b.name && std::ranges::equal(a.parts, b.parts, [](const part& x, const part& y) {
@@ -246,6 +262,7 @@ private:
   }
 
   json schema_of(const shape& type) {
+    if (auto members = enum_of(type); !members.is_null()) return members;
     switch (type.kind) {
     case shape::boolean:
       return of_type("boolean");

@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import enum
 import http.client
 import json
 import os
@@ -11,6 +12,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import typing
 import unittest
 
 import hanse
@@ -61,6 +63,10 @@ class Lots:
 
     def erase_all(self, caller) -> None:
         raise AssertionError("a web client has reached a handler that has a rule")
+
+
+Colour = enum.Enum("Colour", {"RED": "red", "BLUE": "it's\tblue"})
+Sides = enum.Flag("Sides", "FRONT BACK")
 
 
 class Odd:
@@ -339,6 +345,22 @@ class Http(NodeTest):
             line = await asyncio.to_thread(next, (line for line in stream if b"values" in line))
             self.assertEqual(set(json.loads(line.removeprefix(b"data: "))), set(schemas["Event"]["required"]))
             self.assertIn("schemas/Event", str(document["paths"]["/topics/recalls"]))
+
+    async def test_the_openapi_document_has_the_members_of_enums(self):
+        class Painter:
+            def paint(self, caller, colours: list[Colour], sides: Sides, coats: typing.Literal[1, 2]) -> Colour:
+                return colours[0]
+
+        await self.a.engine("painter/1.0", name="later")(Painter)
+        await self.shell("engine", "spawn", "shelf", "--type", "shelf")
+        self.stop(self.server)
+        await self.serve("shelf")
+        document = json.loads((await self.fetch("GET", "/openapi.json"))[1])
+        given = document["paths"]["/later/paint"]["post"]["requestBody"]["content"]["application/json"]["schema"]["properties"]
+        self.assertEqual([given["colours"]["items"].get("enum"), given["sides"].get("enum"), given["coats"].get("enum")],
+                         [["red", "it's\tblue"], None, [1, 2]])
+        grade = document["components"]["schemas"]["shelf_jar"]["properties"]["how"]
+        self.assertEqual((grade["enum"], grade["x-enum-varnames"]), ([0, 1], ["plain", "fine"]))
 
     async def test_a_large_integer_stays_an_integer_in_a_union_with_text(self):
         await self.a.engine("odd/1.0", name="later")(Odd)
