@@ -26,6 +26,7 @@
 #include "hanse/actors/engine/sessions/session_table.hpp"
 #include "hanse/actors/lan/internal/lan_beacon.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
+#include "hanse/actors/parts/internal/start_checks.hpp"
 #include "hanse/actors/router/router_shell.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/actors/store/store_shell.hpp"
@@ -63,6 +64,11 @@ internal::incarnation incarnation_after(const node_advert& last, time_ms copied_
   auto next = before.next(copied_ms, random.next_u64());
   next.is_new = is_copy;
   return next;
+}
+
+bool is_wildcard(const std::string& address, const internal::node_transports& transports) {
+  const auto parsed = parse_transport_address(address, transports.known);
+  return parsed && parsed->form == address_form::host_port && classify(*parsed) == address_range::unusable;
 }
 
 /// The port 0 means the port of the last start if that is free, because other nodes remember it.
@@ -293,6 +299,10 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   internal::add_lan_listeners(options.lan, options.listen);
   HANSE_TRY(auto transports,
             internal::node_transports::make(internal::builtin_transports_for(options, tuning), options, tuning));
+  for (const auto& address : options.listen)
+    if (is_wildcard(address, transports) && options.advertise.empty() && options.lan.empty())
+      return error{errc::bad_config, address + " listens on all addresses, which nobody can dial; say in \"advertise\" "
+                                               "which address others use"};
   HANSE_CHECK(internal::open_data_dir(options, tuning));
   auto parts = internal::part_owner::make(core, options, transports, tuning.store || !options.data_dir.empty());
   core->key = options.key ? *options.key : core->make_passing_key(*tuning.environment.random);
@@ -317,12 +327,16 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
                                    "test nodes in a hanse::test::world"};
   core->memory_bytes = options.limits.memory_bytes;
   core->replaces_middleman = tuning.replaces_middleman || loaded;
+  directory_options directory;
+  directory.groups = core->groups = std::move(options.groups);
+  HANSE_CHECK(set_default_rule(*core, options, std::move(tuning.also_knows), directory));
 
   using store_impl = store_actor::stateful_impl<store_shell>;
   auto db = tuning.store;
   const bool waits_for_disk = !db && !options.data_dir.empty();
   if (waits_for_disk) {
-    HANSE_TRY(auto opened, database::open(std::filesystem::path{options.data_dir} / "node.db"));
+    const auto check = [&] { return internal::check_before_migration(*core, options, tuning, transports); };
+    HANSE_TRY(auto opened, database::open(std::filesystem::path{options.data_dir} / "node.db", check));
     db = std::make_shared<database>(std::move(opened));
     internal::disk_reserve{options.data_dir}.allow();
   }
@@ -391,8 +405,6 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   t.transports = transports;
 
   auto router = std::make_shared<router_actor>();
-  directory_options directory;
-  directory.groups = core->groups = std::move(options.groups);
   directory.trust = std::move(options.trust);
   directory.share_adverts = tuning.share_adverts;
   directory.flooded_nodes = options.limits.flooded_nodes;
@@ -405,7 +417,6 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
   directory.policies = internal::with_logged_exceptions(std::move(options.routing), core->services);
-  HANSE_CHECK(set_default_rule(*core, options, std::move(tuning.also_knows), directory));
   if (tuning.adjust_directory) tuning.adjust_directory(directory);
   core->posts = std::make_shared<post_queue>(router);
   core->transport = internal::spawn_on<transport_actor, transport_actor::stateful_impl<transport_shell>>(
@@ -434,14 +445,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   incarnation.add_to(advert.protocols);
   std::vector<std::string> listening;
   for (auto& address : options.listen) {
-    const auto parsed = parse_transport_address(address, transports.known);
-    const bool is_all =
-        parsed && parsed->form == address_form::host_port && classify(*parsed) == address_range::unusable;
-    if (is_all && options.advertise.empty() && options.lan.empty())
-      return error{errc::bad_config, address + " listens on all addresses, which nobody can dial; say in \"advertise\" "
-                                               "which address others use"};
     HANSE_TRY(listening.emplace_back(), listen_as_before(transports, *core, address, last));
-    if (!is_all) advert.addresses.push_back({listening.back(), 1});
+    if (!is_wildcard(address, transports)) advert.addresses.push_back({listening.back(), 1});
   }
   if (!options.advertise.empty()) {
     advert.addresses.clear();

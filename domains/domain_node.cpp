@@ -340,6 +340,13 @@ static bool is_rotation_of(const psk_list& keys, const psk_list& earlier) {
   return !keys.empty() && !lists(earlier, keys.front()) && lists(std::span{keys}.subspan(1), earlier.front());
 }
 
+expected<unit> check_key_is_needed(const enrolment& wanted) {
+  if (wanted.advert.value.auth == auth_mechanism::psk || wanted.keys.empty()) return ok();
+  return error{errc::bad_config, "the domain is open to everybody, so a pre-shared key would protect nothing. Leave "
+                                 "the key out, or let the owner close the domain and use its new file: `hanse domain "
+                                 "create --replaces FILE --auth psk`"};
+}
+
 expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects& out) {
   const auto domain = wanted.advert.value.domain;
   const auto* known = adverts_.find(domain);
@@ -350,10 +357,7 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
   const auto& config = wanted.advert.value;
   HANSE_CHECK(make_membership(domain, stack_of(config, wanted.instance), true));
   const bool needs_key = config.auth == auth_mechanism::psk;
-  if (!needs_key && expects_open && !wanted.keys.empty())
-    return error{errc::bad_config,
-                 "the domain is open to everybody, so a pre-shared key would protect nothing. Leave the key out, or "
-                 "let the owner close the domain: `hanse domain create --replaces FILE --auth psk`"};
+  if (expects_open) HANSE_CHECK(check_key_is_needed(wanted));
   if (const auto* old = find_entry(domain); needs_key && old != nullptr && !old->keys.empty()) {
     const bool is_member = old->role == domain_role::member;
     const bool is_rotated = wanted.keeps_own_keys && is_rotation_of(wanted.keys, old->keys);

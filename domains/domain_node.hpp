@@ -55,6 +55,9 @@ struct enrolment {
   std::vector<bytes> moved_introducers = {}; ///< as in an invitation; the host gives them to its router
 };
 
+/// Fails with `bad_config` if the enrolment has a key for an open domain.
+expected<unit> check_key_is_needed(const enrolment& wanted);
+
 /// Not thread-safe. `random` must outlive the machine.
 ///
 /// To start, call `restore` for every pair of the tables in `domain_tables`, `set_keys` for each domain that has a key

@@ -57,6 +57,8 @@ struct node_tuning {
   /// Gets the database in `data_dir`, and returns the store that the node uses: that database, or one with a mirror.
   std::function<expected<std::shared_ptr<record_store>>(std::shared_ptr<record_store>, const services_ptr&)>
       add_mirror = {};
+  /// Finds the mistakes that `on_start` or the program would meet, before the node migrates its data.
+  std::function<expected<unit>(const node_core&)> check_settings = {};
   session_maker sessions = {}; ///< of links; empty: TLS with the node's key
   /// Changes how the router treats other nodes and their adverts.
   std::function<void(directory_options&)> adjust_directory = {};

@@ -11,21 +11,23 @@ expected<unit> engine_registry::add(std::string type, factory make) {
   return ok();
 }
 
+expected<unit> engine_registry::check(const std::string& type, const std::string& parameters) const {
+  if (factories_.contains(type)) return checks_.contains(type) ? checks_.at(type)(parameters) : ok();
+  std::string known;
+  for (auto& name : types()) known += (known.empty() ? "" : ", ") + name;
+  return error{errc::not_found, "no engine type is called " + type + "; there are: " + known};
+}
+
 expected<identity> engine_registry::spawn(node& n, const std::string& type, engine_options options,
                                           const std::string& parameters) const {
-  auto i = factories_.find(type);
-  if (i == factories_.end()) {
-    std::string known;
-    for (auto& name : types()) known += (known.empty() ? "" : ", ") + name;
-    return error{errc::not_found, "no engine type is called " + type + "; there are: " + known};
-  }
   options.type = type;
   // Only a type with a factory of its own lacks an interface. That factory may read or change the peers.
   if (options.shared_peers && !interfaces_.contains(type))
     options.peers = std::exchange(options.shared_peers, nullptr)->by_name;
   const engine_options named{.name = options.name, .key = options.key};
   try {
-    return i->second(n, std::move(options), parameters);
+    HANSE_CHECK(check(type, parameters));
+    return factories_.at(type)(n, std::move(options), parameters);
   } catch (...) {
     return internal::report_failed_start(*n.core(), named, "the engine's factory");
   }

@@ -46,10 +46,12 @@ public:
   /// If `State` has a type `parameters`, the constructor takes that instead of the text; see read_parameters.
   template <class Interface, class State = Interface>
   expected<unit> add(std::string type) {
-    if (!factories_.contains(type)) interfaces_.emplace(type, interface_of<Interface>());
+    if (!factories_.contains(type)) {
+      interfaces_.emplace(type, interface_of<Interface>());
+      checks_.emplace(type, check_parameters<Interface, State>);
+    }
     return add(std::move(type),
                [](node& n, engine_options options, const std::string& parameters) -> expected<identity> {
-                 if constexpr (requires { State::check(parameters); }) HANSE_CHECK(State::check(parameters));
                  if constexpr (takes_typed<Interface, State>) {
                    HANSE_TRY(auto typed, read_parameters<typename State::parameters>(parameters));
                    return id_of(n.spawn_engine<Interface, State>(std::move(options), std::move(typed)));
@@ -61,7 +63,11 @@ public:
                });
   }
 
-  /// Spawns an engine of the type. Errors: `not_found` (the detail lists the types), those of the factory.
+  /// Checks a type and its parameters, and spawns nothing. Errors: `not_found` (the detail lists the types),
+  /// `bad_config`, those of `State::check`.
+  expected<unit> check(const std::string& type, const std::string& parameters) const;
+
+  /// Spawns an engine of the type. Errors: the same, and those of the factory.
   expected<identity> spawn(node& n, const std::string& type, engine_options options,
                            const std::string& parameters = "{}") const;
 
@@ -95,6 +101,13 @@ private:
   static constexpr bool takes_typed =
       !takes_text<Interface, State> && requires { requires takes<Interface, State, typename State::parameters>(); };
 
+  template <class Interface, class State>
+  static expected<unit> check_parameters([[maybe_unused]] const std::string& parameters) {
+    if constexpr (requires { State::check(parameters); }) HANSE_CHECK(State::check(parameters));
+    if constexpr (takes_typed<Interface, State>) HANSE_CHECK(read_parameters<typename State::parameters>(parameters));
+    return ok();
+  }
+
   template <class Interface>
   static expected<identity> id_of(expected<hosted<Interface>> made) {
     if (!made) return made.error();
@@ -103,6 +116,7 @@ private:
 
   std::map<std::string, factory> factories_;
   std::map<std::string, engine_interface> interfaces_;
+  std::map<std::string, expected<unit> (*)(const std::string&)> checks_;
 };
 
 } // namespace hanse

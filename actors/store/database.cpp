@@ -235,12 +235,22 @@ struct database::reader {
   std::optional<sqlite_file> file; ///< none for a database in memory, which has one connection only
 };
 
+expected<database> database::open(const std::filesystem::path& path, std::function<expected<unit>()> before_migration) {
+  auto format = database_format();
+  format.before_migration = std::move(before_migration);
+  return open_with(path, format);
+}
+
 expected<database> database::open_as(const std::filesystem::path& path, int written_as) {
   if (written_as < first_version_with_checksums || written_as > version)
     return error{errc::bad_version, "this program cannot write data of format " + std::to_string(written_as) +
                                         "; use the release that has written the data"};
   auto format = database_format();
   format.version = written_as;
+  return open_with(path, format);
+}
+
+expected<database> database::open_with(const std::filesystem::path& path, const sqlite_format& format) {
   HANSE_TRY(auto file, sqlite_file::open(path, format));
   const auto r = std::make_shared<reader>();
   if (path != ":memory:") {

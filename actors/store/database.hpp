@@ -15,8 +15,9 @@ public:
   static constexpr int version = 9;
   static constexpr int first_version_with_checksums = 4; ///< later ones have its tables, and differ in their records
 
-  /// Opens or creates. Errors: those of sqlite_file::open.
-  static expected<database> open(const std::filesystem::path& path) { return open_as(path, version); }
+  /// Opens or creates. See sqlite_format for `before_migration`. Errors: those of sqlite_file::open.
+  static expected<database> open(const std::filesystem::path& path,
+                                 std::function<expected<unit>()> before_migration = {});
 
   /// The same, for a copy of data that stays readable for the release which has written it.
   static expected<database> open_as(const std::filesystem::path& path, int written_as);
@@ -43,6 +44,7 @@ private:
   struct reader;
 
   database(sqlite_file file, std::shared_ptr<reader> r) : file_(std::move(file)), reader_(std::move(r)) {}
+  static expected<database> open_with(const std::filesystem::path& path, const sqlite_format& format);
   std::unique_lock<std::mutex> lock_writer();
 
   sqlite_file file_;

@@ -329,6 +329,7 @@ expected<unit> sqlite_file::bring_up_to_date(const sqlite_format& format, int ve
 
 expected<unit> sqlite_file::prepare(const sqlite_format& format) {
   HANSE_TRY(const auto version, read_version(format));
+  if (version != 0 && version < format.version && format.before_migration) HANSE_CHECK(format.before_migration());
   HANSE_TRY(const auto size, bytes_in("PRAGMA page_count"));
   if (version != 0 && size <= format.checked_bytes_max) HANSE_CHECK(check_structure(format.check));
   // Some builds of SQLite overwrite every page that they free. Deleting data would then take as much room as that data.

@@ -35,6 +35,8 @@ struct sqlite_format {
   std::uint64_t checked_bytes_max = 64 << 20; ///< a start takes a few milliseconds longer for each MiB
   bool is_missed = false; ///< FILE-created is kept beside the file, so that its loss is not taken for a first start
   void (*add_functions)(sqlite3* db) = nullptr; ///< for the migrations
+  /// Runs before a file of an earlier version is changed. If it fails, so does `open`, and the file stays as it was.
+  std::function<expected<unit>()> before_migration = {};
 };
 
 /// After the first I/O error, every call returns that error, because it is unknown which data is durable.

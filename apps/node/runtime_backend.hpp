@@ -60,7 +60,7 @@ public:
 
 private:
   void add_commands();
-  void add_mirror(node_options& options);
+  void add_disk_hooks(node_options& options);
   expected<unit> open_client_socket();
   void wind_down();
   expected<reload_request::reply> reload(const reload_request&);

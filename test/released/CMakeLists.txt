@@ -27,6 +27,9 @@ foreach(version IN LISTS releases)
     $<TARGET_FILE:other_clock> $<TARGET_FILE:diary_plugin> ${version})
   set_tests_properties(released_open_data_${version} PROPERTIES ${run_as_released})
 endforeach()
+list(GET releases -1 last_release)
+add_test(NAME released_refused_start COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/refused_start.sh $<TARGET_FILE:hanse_program> ${last_release})
+set_tests_properties(released_refused_start PROPERTIES ${run_as_released})
 
 get_filename_component(caf_prefix ${CAF_DIR}/../../.. ABSOLUTE) # <prefix>/lib/cmake/CAF
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/programs.sh ${CMAKE_BINARY_DIR}/package/prefix
