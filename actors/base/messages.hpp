@@ -30,7 +30,8 @@ struct trace_event {
   std::string handler = {}; ///< of a call, if its first argument looks like a handler's name
   /// The spans of the message at its two ends, as in OpenTelemetry. An answer has those of its request.
   std::uint64_t sender_span = 0, receiver_span = 0;
-  std::uint64_t parent_span = 0; ///< of a post or a copy: the span that has caused it; 0: none, or unknown
+  std::uint64_t parent_span = 0;           ///< of a post or a copy: the span that has caused it; 0: none, or unknown
+  internal::question_id durable_call = {}; ///< if the message is one
 };
 
 /// An item of a subscription that is no event.

@@ -7,6 +7,7 @@
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
+#include "hanse/protocols/turn/object_message.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
@@ -42,6 +43,31 @@ std::string traced_handler_of(const envelope& e) {
   const bool is_name =
       !name.empty() && (name.front() < '0' || name.front() > '9') && std::ranges::all_of(name, is_of_name);
   return is_name ? std::string{name} : std::string{};
+}
+
+/// A durable engine only accepts a durable call in its reply, and answers in a one-way message, perhaps much later.
+/// A trace shows that message as the answer, unless the node has forgotten the call's own steps.
+void trace_durable_call(const envelope& e, const std::deque<trace_event>& earlier, trace_event& step) {
+  const auto call = read_call(e.body.view());
+  if (!call) return;
+  if (e.kind == message_kind::ask) step.durable_call = call->header.question;
+  if (e.kind == message_kind::reply && call->header.kind == call_kind::answer) {
+    step.kind = "working";
+    if (step.event == "reply") step.event = step.kind;
+  }
+  if (!is_stored_answer(e, call->header) || !call->header.question) return;
+  const auto asked = std::ranges::find_last_if(earlier, [&](const trace_event& s) {
+    return s.durable_call == call->header.question && s.source == e.destination && s.trace == e.trace;
+  });
+  const auto outcome = internal::decode_question_outcome(call->arguments);
+  if (asked.empty() || !outcome) return;
+  step.kind = outcome->fault ? "fault" : "reply";
+  if (outcome->fault) step.detail = to_string(error{outcome->fault->code, outcome->fault->detail});
+  if (step.event == "deliver") step.event = step.kind;
+  step.protocol = asked.front().protocol;
+  step.sender_span = asked.front().sender_span;
+  step.receiver_span = asked.front().receiver_span;
+  step.parent_span = 0;
 }
 
 std::shared_ptr<internal::node_metrics> metrics_for(caf::actor_system& system, const identity& node,
@@ -335,6 +361,7 @@ void node_services::trace(const envelope& e, std::string_view event, std::string
   step.parent_span = parent_span;
   internal::mutex_lock guard{trace_mutex_};
   if (!traces_) traces_ = std::make_unique<std::deque<trace_event>>();
+  trace_durable_call(e, *traces_, step);
   if (traces_->size() >= trace_events_max) traces_->pop_front();
   traces_->push_back(std::move(step));
   ++steps_traced_;

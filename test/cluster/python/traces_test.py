@@ -1,6 +1,7 @@
 """Traces through processes in C++ and Python, and `hanse trace`. Usage: run.sh HANSE traces_test.py"""
 
 import asyncio
+import dataclasses
 import email.utils
 import http.server
 import json
@@ -127,6 +128,43 @@ class TraceTest(NodeTest):
         await wait_for(lambda: len(taken) == 2)
         self.assertEqual(await self.tree(trace), ["a calls", "a calls, front serves", "a calls, front serves, front sends",
                                                   "a calls, front serves, front sends, log takes"])
+
+    async def test_the_spans_of_a_durable_call_last_until_an_object_answers_it(self):
+        @dataclasses.dataclass
+        class Waiting:
+            caller: hanse.Promise | None = None
+
+        class Slow:
+            def __init__(self, context):
+                pass
+
+            def take(self, caller, it: hanse.Object[Waiting]):
+                it.state.caller = it.answer_later()
+
+            def release(self, caller, it: hanse.Object[Waiting]):
+                if it.state.caller:
+                    it.state.caller.send(True)
+                return it.state.caller is not None
+
+        slow = await self.nodes["c"].durable_engine("slow/1.0", name="slow")(Slow)
+
+        class Front(Slow):
+            def place(self, caller, it: hanse.Object[Waiting]):
+                it.state.caller = it.answer_later()
+                it.ask(slow.identity, "slow/1.0", "take", it.key).then(self._settle)
+
+            def _settle(self, it: hanse.Object[Waiting], taken: bool | hanse.Failure):
+                it.state.caller.send(bool(taken))
+
+        front = await self.nodes["b"].durable_engine("front/1.0", name="front")(Front)
+        placed = asyncio.create_task(self.send(front.identity, "front/1.0", "place", "order-1"))
+        await asyncio.sleep(2)
+        while not await self.nodes["c"].remote(slow.identity, "slow/1.0").release("order-1"):
+            await asyncio.sleep(0.1)
+        self.assertEqual(await self.tree(await placed), ["a calls", "a calls, front serves", "a calls, front serves, front calls",
+                                                         "a calls, front serves, front calls, slow serves"])
+        for span in self.spans.values():
+            self.assertGreater(int(span["endTimeUnixNano"]) - int(span["startTimeUnixNano"]), 0.5e9, span)
 
     async def test_a_failed_call_has_the_status_error(self):
         node, sums = self.nodes["b"], self.sums
