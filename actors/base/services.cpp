@@ -48,14 +48,14 @@ std::string traced_handler_of(const envelope& e) {
 /// A durable engine only accepts a durable call in its reply, and answers in a one-way message, perhaps much later.
 /// A trace shows that message as the answer, unless the node has forgotten the call's own steps.
 void trace_durable_call(const envelope& e, const std::deque<trace_event>& earlier, trace_event& step) {
-  const auto call = read_call(e.body.view());
+  const auto call = internal::read_call(e.body.view());
   if (!call) return;
   if (e.kind == message_kind::ask) step.durable_call = call->header.question;
   if (e.kind == message_kind::reply && call->header.kind == call_kind::answer) {
     step.kind = "working";
     if (step.event == "reply") step.event = step.kind;
   }
-  if (!is_stored_answer(e, call->header) || !call->header.question) return;
+  if (!internal::is_stored_answer(e, call->header) || !call->header.question) return;
   const auto asked = std::ranges::find_last_if(earlier, [&](const trace_event& s) {
     return s.durable_call == call->header.question && s.source == e.destination && s.trace == e.trace;
   });

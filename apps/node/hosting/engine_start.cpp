@@ -1,7 +1,7 @@
 #include "hanse/node/hosting/engine_start.hpp"
 
-#include "hanse/actors/engine/gateways/engine_rules.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/migrations/old_default_rule.hpp"
 #include "hanse/node/migrations/old_moves.hpp"
