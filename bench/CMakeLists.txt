@@ -1,5 +1,5 @@
 # Benchmarks; scripts/bench builds them (release) and runs them.
-add_executable(end_to_end end_to_end.cpp workloads.cpp stacks.cpp nats.cpp zenoh.cpp bare.cpp thin_link.cpp)
+add_executable(end_to_end end_to_end.cpp workloads.cpp stacks.cpp classes.cpp nats.cpp zenoh.cpp bare.cpp thin_link.cpp)
 target_include_directories(end_to_end PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(end_to_end PRIVATE hanse::actors nlohmann_json::nlohmann_json hanse_build_options)
 if(TARGET CAF::openssl) # optional: CAF's middleman
@@ -59,7 +59,7 @@ endif()
 hanse_compile_quickly(end_to_end lattice dissemination primitives certificates simulation bare_gossip catch_up lookup paths recovery blocks children topics content durable overload scheduler values)
 
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
-  add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,doubles,calls,many_calls,reliable,round_trip,local)
+  add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,doubles,calls,many_calls,reliable,quorum,round_trip,local)
   set_tests_properties(bench_end_to_end PROPERTIES LABELS cluster TIMEOUT 240)
   add_test(NAME bench_recovery COMMAND recovery)
   set_tests_properties(bench_recovery PROPERTIES LABELS sim TIMEOUT 240)

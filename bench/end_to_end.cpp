@@ -127,7 +127,7 @@ const std::string common_workloads = "small,large,calls,round_trip,beside_bulk,b
 const std::string hanse_workloads =
     "small,many,large,calls,many_calls,reliable,round_trip,beside_bulk,beside_others,local";
 const std::string middleman_workloads = common_workloads + ",many,many_calls,doubles";
-const std::string all_workloads = hanse_workloads + ",doubles";
+const std::string all_workloads = hanse_workloads + ",doubles,quorum";
 
 bool lists(const std::string& list, const std::string& word) {
   return (',' + list + ',').find(',' + word + ',') != std::string::npos;
@@ -136,6 +136,7 @@ bool lists(const std::string& list, const std::string& word) {
 std::vector<stack> built_stacks() {
   return {
       {"hanse", [](const bench::process& self) { bench::run_hanse(self, bench::settings::chosen); }, hanse_workloads},
+      {"classes", bench::run_classes, "calls,quorum,round_trip"},
       {"plain", [](const bench::process& self) { bench::run_hanse(self, bench::settings::plain); }, hanse_workloads},
       {"stealing", [](const bench::process& self) { bench::run_hanse(self, bench::settings::stealing); },
        hanse_workloads},
@@ -189,6 +190,7 @@ std::string processor() {
     if (line.starts_with("model name")) name = line.substr(line.find(':') + 2);
     has_sha = has_sha || line.find(" sha_ni") != line.npos || line.find(" sha2") != line.npos;
   }
+  if (const char* named = std::getenv("HANSE_INSTRUCTIONS")) has_sha = std::string_view{named}.contains("sha");
   return name + ", " + std::to_string(std::thread::hardware_concurrency()) + " cores, " +
          (has_sha ? "with" : "without") + " SHA instructions";
 }

@@ -98,6 +98,9 @@ enum class settings {
 
 void run_hanse(const process& self, settings which);
 
+/// Runs Hanse with engines that are classes, and whose coroutines make the calls.
+void run_classes(const process& self);
+
 /// Runs the same actors with the same settings over a thin_link. In `local`, they are plain CAF actors.
 void run_thin(const process& self);
 

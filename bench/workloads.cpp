@@ -70,7 +70,7 @@ void run_workload(const std::string& name, const client& stack) {
     if (name == "small") print_figure("messages", static_cast<double>(stack.count()));
   } else if (name == "large" || name == "doubles") {
     print_figure("mb_per_s", megabytes_per_s(stack, 1000));
-  } else if (name == "calls" || name == "many_calls" || name == "reliable") {
+  } else if (name == "calls" || name == "many_calls" || name == "reliable" || name == "quorum") {
     print_figure("calls_per_s", bursts_per_s(stack, calls));
   } else if (name == "round_trip") {
     constexpr std::uint64_t round_trips = 5000;

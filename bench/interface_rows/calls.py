@@ -1,6 +1,8 @@
 """Calls and one-way messages from Python to an engine in Python at another node."""
 
 import asyncio
+import dataclasses
+import sqlite3
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
@@ -151,27 +153,72 @@ async def our_puts(kind: Callable[[hanse.Context], Any], rig: Rig) -> None:
 
 
 async def nats_puts(rig: Rig) -> None:
-    """The service answers when JetStream has the value, which it does not sync."""
+    """The service writes to SQLite, and answers all waiting calls after one commit, which waits for the disk."""
     there, here = await rig.nats()
-    bucket = await there.jetstream().create_key_value(bucket=rig.name)
-    handlers: set[asyncio.Task[None]] = set()
+    store = sqlite3.connect(rig.scratch / "store.db")
+    store.executescript("PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; CREATE TABLE kept(key TEXT PRIMARY KEY, value BLOB)")
+    arrived: asyncio.Queue[Any] = asyncio.Queue()
 
-    async def store(message: Any) -> None:
-        key, value = msgpack.unpackb(message.data)
-        await bucket.put(key, value)
-        await message.respond(msgpack.packb(len(value)))
-
-    async def begin(message: Any) -> None:
-        handler = asyncio.create_task(store(message))
-        handlers.add(handler)
-        handler.add_done_callback(handlers.discard)
+    async def serve() -> None:
+        while True:
+            messages = [await arrived.get(), *(arrived.get_nowait() for _ in range(arrived.qsize()))]
+            entries = [msgpack.unpackb(message.data) for message in messages]
+            with store:
+                store.executemany("REPLACE INTO kept VALUES(?, ?)", entries)
+            for message, (_, value) in zip(messages, entries):
+                await message.respond(msgpack.packb(len(value)))
 
     async def put(key: str, value: bytes) -> int:
         return int(msgpack.unpackb((await here.request(rig.name, msgpack.packb([key, value]), timeout=CALL_TIMEOUT_S)).data))
 
-    await there.subscribe(rig.name, cb=begin)
+    await there.subscribe(rig.name, cb=arrived.put)
     await there.flush()
-    await time_puts(rig, put)
+    serving = asyncio.create_task(serve())
+    try:
+        await time_puts(rig, put)
+    finally:
+        serving.cancel()
+        store.close()
+
+
+Wide: Any = dataclasses.make_dataclass("Wide", [(f"field{i}", (int, str, float, bool, bytes)[i % 5]) for i in range(50)])
+
+
+class Reader:
+    def read(self, caller: str, value: Wide) -> int:
+        return int(value.field45)
+
+
+async def time_wide(rig: Rig, read: Callable[[Any], Awaitable[int]]) -> None:
+    async def call(value: Any) -> None:
+        check(await read(value) == value.field45, "the engine has got another value")
+
+    draw = rig.random
+    values = [Wide(*(x for _ in range(10) for x in (draw.getrandbits(30), draw.randbytes(4).hex(), draw.random(), True, draw.randbytes(4))))
+              for _ in range(rig.scaled(10_000))]
+    await call(values[0])
+    async with rig.timed():
+        await for_each(values, call)
+
+
+async def our_wide(rig: Rig) -> None:
+    there, here = await rig.pair()
+    engine = await there.node.engine("reader/1.0")(Reader())
+    await time_wide(rig, here.node.remote(engine.identity, timeout=CALL_TIMEOUT_S).read)
+
+
+async def nats_wide(rig: Rig) -> None:
+    there, here = await rig.nats()
+
+    async def answer(message: Any) -> None:
+        await message.respond(msgpack.packb(Reader().read("", Wide(**msgpack.unpackb(message.data)))))
+
+    async def read(value: Any) -> int:
+        return int(msgpack.unpackb((await here.request(rig.name, msgpack.packb(vars(value)), timeout=CALL_TIMEOUT_S)).data))
+
+    await there.subscribe(rig.name, cb=answer)
+    await there.flush()
+    await time_wide(rig, read)
 
 
 ROWS = [
@@ -181,8 +228,9 @@ ROWS = [
     echo_row("calls_large", "100 calls with 900 kB", repeated(100, lambda rig: rig.random.randbytes(900_000)), 1),
     echo_row("calls_floats", "40 calls with 100,000 floats", repeated(40, floats), 1),
     echo_row("calls_records", "100 calls with 1,000 dicts", repeated(100, records), 1),
+    Row("calls_dataclass", "Python", "10,000 calls with a dataclass of 50 fields, 64 under way", our_wide, "nats-py", nats_wide),
     send_row("sends", "20,000 messages of 100 bytes", blobs(20_000, 100)),
     send_row("sends_large", "500 messages of 64 KiB", blobs(500, 65_536)),
-    Row("durable_calls", "Python", "4,000 calls that store 100 bytes, 64 under way", partial(our_puts, Store), "nats-py and KV", nats_puts),
-    Row("objects", "Python", "4,000 calls to 1,000 objects, 64 under way", partial(our_puts, Objects), "nats-py and KV", nats_puts),
+    Row("durable_calls", "Python", "4,000 calls that store 100 bytes, 64 under way", partial(our_puts, Store), "nats-py and SQLite", nats_puts),
+    Row("objects", "Python", "4,000 calls to 1,000 objects, 64 under way", partial(our_puts, Objects), "nats-py and SQLite", nats_puts),
 ]

@@ -66,6 +66,15 @@ async def our_first_subscriptions(is_far: bool, rig: Rig) -> None:
         await events.aclose()
 
 
+async def our_subscriptions_without_a_member(rig: Rig) -> None:
+    here, _ = await rig.pair(True)
+    absent = rig.new_node(rig.scratch / "absent")
+    absent.start()
+    await execute(*absent.command("domain", "join", here.domain.ticket))
+    await execute(*absent.command("node", "stop"))
+    await our_first_subscriptions(True, rig)
+
+
 async def nats_first_subscriptions(rig: Rig) -> None:
     _, there = await rig.nats()
     async with rig.timed():
@@ -173,6 +182,8 @@ ROWS = [
         nats_first_subscriptions, is_on_the_clock=True),
     Row("subscribe_far", "Python", "the same over 50 ms", partial(our_first_subscriptions, True), "two round trips", two_round_trips,
         is_on_the_clock=True),
+    Row("subscribe_absent", "Python", "the same while a third member is stopped", our_subscriptions_without_a_member, "two round trips",
+        two_round_trips, is_on_the_clock=True),
     Row("log_append", "Python", "20,000 events of 100 bytes to a kept topic", our_append, "JetStream", nats_append),
     Row("log_replay", "Python", "20,000 kept events, at a second node", our_replay, "JetStream", nats_replay),
     Row("log_pub", "shell", "20,000 lines to `hanse pub`, in a kept topic", our_pub, "JetStream", nats_append),

@@ -24,12 +24,13 @@ async def watch_all(rig: Rig, member: Member, entries: dict[str, bytes]) -> None
     await changes.aclose()
 
 
-async def our_writes(count: int, size: int, is_one_by_one: bool, rig: Rig) -> None:
+async def our_writes(count: int, size: int, under_way: int, rig: Rig) -> None:
+    """Without `under_way`, one call writes all values."""
     here, there = await rig.pair()
     entries = entries_of(rig, count, size)
     async with rig.timed():
-        if is_one_by_one:
-            await for_each(list(entries), lambda key: here.domain.set(key, entries[key]), 1)
+        if under_way:
+            await for_each(list(entries), lambda key: here.domain.set(key, entries[key]), under_way)
         else:
             await here.domain.update(entries)
         await await_last(there, entries)
@@ -73,10 +74,10 @@ async def fill_bucket(bucket: Any, entries: dict[str, bytes], under_way: int = U
     await for_each(list(entries), put, under_way)
 
 
-async def nats_writes(count: int, size: int, is_one_by_one: bool, rig: Rig) -> None:
+async def nats_writes(count: int, size: int, under_way: int, rig: Rig) -> None:
     entries, bucket = entries_of(rig, count, size), await new_bucket(rig)
     async with rig.timed():
-        await fill_bucket(bucket, entries, 1 if is_one_by_one else UNDER_WAY)
+        await fill_bucket(bucket, entries, under_way or UNDER_WAY)
     check((await bucket.status()).values == len(entries), "the bucket lacks values")
 
 
@@ -104,14 +105,15 @@ async def nats_watch(rig: Rig) -> None:
     check(seen == entries, "the bucket has other values")
 
 
-def write_row(name: str, about: str, count: int, size: int, is_one_by_one: bool = False) -> Row:
-    work = count, size, is_one_by_one
+def write_row(name: str, about: str, count: int, size: int, under_way: int = 0) -> Row:
+    work = count, size, under_way
     return Row(name, "Python", about, partial(our_writes, *work), "NATS KV", partial(nats_writes, *work))
 
 
 ROWS = [
     write_row("map_writes", "10,000 writes of 100 bytes, until a second node has them", 10_000, 100),
-    write_row("map_writes_awaited", "1,000 writes of 100 bytes, each awaited", 1000, 100, is_one_by_one=True),
+    write_row("map_writes_awaited", "1,000 writes of 100 bytes, each awaited", 1000, 100, under_way=1),
+    write_row("map_sets", "5,000 writes of 100 bytes, 64 under way", 5000, 100, under_way=UNDER_WAY),
     write_row("map_writes_large", "500 writes of 16 kB", 500, 16_000),
     Row("map_reads", "Python", "5,000 reads, 64 under way", our_reads, "NATS KV", nats_reads),
     Row("map_watch", "Python", "watching 5,000 present values", our_watch, "NATS KV", nats_watch),
