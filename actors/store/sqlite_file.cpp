@@ -287,6 +287,7 @@ expected<int> sqlite_file::read_version(const sqlite_format& format) {
     return error{errc::bad_version, "a newer version of Hanse wrote it (layout " + std::to_string(version) +
                                         "; this program reads up to " + std::to_string(format.version) +
                                         "). The file is unchanged; run the newer version"};
+  if (version != 0 && version < format.version && format.before_migration) HANSE_CHECK(format.before_migration());
   sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, nullptr);
   return version;
 }
@@ -329,7 +330,6 @@ expected<unit> sqlite_file::bring_up_to_date(const sqlite_format& format, int ve
 
 expected<unit> sqlite_file::prepare(const sqlite_format& format) {
   HANSE_TRY(const auto version, read_version(format));
-  if (version != 0 && version < format.version && format.before_migration) HANSE_CHECK(format.before_migration());
   HANSE_TRY(const auto size, bytes_in("PRAGMA page_count"));
   if (version != 0 && size <= format.checked_bytes_max) HANSE_CHECK(check_structure(format.check));
   // Some builds of SQLite overwrite every page that they free. Deleting data would then take as much room as that data.
