@@ -247,6 +247,7 @@ void turn_machine::audit() {
 time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
   auto due = std::min(commits_.next_timer(), sender_.outbox().next_timer());
+  if (!is_actor_ && commits_.is_required() && !commits_.is_under_way()) due = std::min(due, batch_end_us() / 1000 + 1);
   if (phase_ == run_phase::open) {
     due = std::min(due, std::min(sender_.callers().next_timer(), inputs_.next_notices_ms()));
     due = std::min(due, std::min(waits_.next_inquiry_ms(), moves_.next_sweep_ms()));
@@ -932,7 +933,7 @@ void turn_machine::end_turn() {
   traces_.note_waits(ended);
   sender_.send_outputs(ended, is_kept, caused_by);
   if (delivered_input) sender_.after_commit(handled{*delivered_input->delivery, ended.result});
-  if (phase_ != run_phase::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();
+  if (phase_ != run_phase::open || !is_actor_ || commits_.is_old(now_us_)) flush();
 }
 
 void turn_machine::undo_writes() {
@@ -1175,7 +1176,12 @@ expected<unit> turn_machine::take_dead_letter_between_turns(std::uint64_t number
 // --- commits ---
 
 void turn_machine::flush() {
-  if (!is_closed() && commits_.may_submit(now())) submit();
+  if (!is_closed() && commits_.may_submit(now()) && now_us_ >= batch_end_us()) submit();
+}
+
+/// Until then, the finished turns of a program wait for the queued ones.
+time_us turn_machine::batch_end_us() const {
+  return !is_actor_ && may_begin() && inputs_.queued() > 0 ? commits_.program_batch_end(inputs_.queued()) : 0;
 }
 
 void turn_machine::submit() {

@@ -11,7 +11,10 @@ namespace hanse::internal {
 
 inline constexpr std::size_t uncommitted_effects_max = 8192; ///< then turns wait for the disk
 inline constexpr time_us batch_age_max_us = 2000; ///< finished turns wait this long for queued ones to share a commit
-inline constexpr time_ms lazy_write_ms = 1000;    ///< settled messages are erased by then; a crash before repeats them
+/// The same for each queued turn of a program, whose turns are slow, and the most for all. Longer: the first answers
+/// of a backlog come later. Shorter: fewer turns share a commit, and fewer answers a signature.
+inline constexpr time_us program_batch_us = 500, program_batch_max_us = 20'000;
+inline constexpr time_ms lazy_write_ms = 1000; ///< settled messages are erased by then; a crash before repeats them
 
 /// Not thread-safe.
 class commit_queue {
@@ -39,6 +42,9 @@ public:
   bool is_empty() const noexcept { return !began_us_ && under_way_ == 0; }
   bool is_full() const { return bytes_max_.is_reached_by(next_bytes_) || next_.size() >= uncommitted_effects_max; }
   bool is_old(time_us now) const noexcept { return began_us_ && now >= *began_us_ + batch_age_max_us; }
+  time_us program_batch_end(std::size_t queued) const noexcept {
+    return began_us_.value_or(0) + std::min<time_us>(queued * program_batch_us, program_batch_max_us);
+  }
   bool may_submit(time_ms now) const noexcept { return under_way_ == 0 && (began_us_ || lazy_ms_ <= now); }
   time_ms next_timer() const noexcept { return under_way_ == 0 ? lazy_ms_ : UINT64_MAX; }
 

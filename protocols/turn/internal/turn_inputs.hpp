@@ -157,6 +157,7 @@ public:
   expected<std::uint64_t> pass(const identity& topic, const chain_mark& watermark);
 
   turn_input* front() noexcept { return queue_.empty() ? nullptr : &queue_.front(); }
+  std::size_t queued() const noexcept { return queue_.size(); }
   turn_input pop();
   void put_back(turn_input input);
   std::deque<turn_input>& all() noexcept { return queue_; }

@@ -229,6 +229,7 @@ private:
   expected<unit> check_turn_size(std::size_t more_bytes);
   expected<dead_letter> read_dead_letter(std::uint64_t number, bool sends_again);
   void refuse(const inbound& in, const error& why, std::optional<request_outcome> = request_outcome::unhandled);
+  time_us batch_end_us() const;
   void submit();
   void audit();
 
