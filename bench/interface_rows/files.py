@@ -37,13 +37,14 @@ async def check_copy(source: Path, copy: Path) -> None:
 
 
 async def put_by_shell(node: NodeProcess, source: Path) -> str:
-    return (await execute(*node.command("put", source))).decode().strip()
+    return (await execute(*node.command("put", source, "--replicas", 0))).decode().strip()
 
 
 async def put(member: Member, source: Path, through: str) -> str:
+    """Makes no replica, because the node would copy the content to the other member in the background."""
     if through == "shell":
         return await put_by_shell(member.process, source)
-    return await (member.domain.put_folder if source.is_dir() else member.domain.put_file)(source)
+    return await (member.domain.put_folder if source.is_dir() else member.domain.put_file)(source, replicas=0)
 
 
 async def get(member: Member, capability: str, is_folder: bool, copy: Path, through: str) -> None:
