@@ -7,6 +7,7 @@ import dataclasses
 import enum
 import functools
 import math
+import operator
 import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
@@ -510,8 +511,14 @@ class Dataclass(Record):
                 memo.unknown[id(made)] = made, unknown
         return made
 
+    @functools.cached_property
+    def _kept_types(self) -> list[frozenset[type]]:
+        return [field.kind.keeps for field in self.fields.values()]
+
     def _read_exact(self, value: dict[str, Any], memo: Memo) -> Any:
         """Reads the usual value of a message, which has exactly the fields of this class."""
+        if all(map(operator.contains, self._kept_types, map(type, map(value.__getitem__, self.fields)))):
+            return self._class(**value)
         fields = {}
         for name, field in self.fields.items():
             item = value[name]
