@@ -451,10 +451,6 @@ std::string internal::describe_handlers(std::span<const handler_types> handlers,
       list.back()["parameters"].push_back(name_at(h.parameters, i));
     arguments.choices.update(results.choices);
     list.back()["enums"] = arguments.choices;
-    for (const auto& [place, members] : arguments.choices.items())
-      for (std::size_t i = 0; i < members["names"].size(); ++i)
-        list.back()["choices"][place].push_back(
-            std::format("{} ({})", members["names"][i].get<std::string>(), members["values"][i].dump()));
     if (has_rule && has_rule(h)) list.back()["has_rule"] = true;
   }
   return nlohmann::json{{"handlers", list}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);

@@ -49,7 +49,6 @@ def _describe(name: str, signature: Signature) -> Described:
         if signature.rest.admits_none:
             described["nullable_rest"] = True
     described["enums"] = dict(_choices_in(described, ""))
-    described["choices"] = {pointer: list(map(repr, enum["values"])) for pointer, enum in described["enums"].items()}
     return described | {"text": f"({', '.join(texts)}) -> {_text_of({'tuple': results})}"}
 
 

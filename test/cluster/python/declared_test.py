@@ -500,7 +500,7 @@ class Descriptions(NodeTest):
                 '  ("secret") -> ()', "admits added peers (default); secret: its own node"])
             remote = self.node.remote(name, timeout=60)
             self.assertIn({"name": "add", "key": "add", "arguments": [{"atom": "add"}, "int64", "double"], "defaults": 1,
-                           "parameters": ["a", "b"], "choices": {}, "enums": {}, "results": ["double"], "text": '("add", int64, double?) -> (double)'},
+                           "parameters": ["a", "b"], "enums": {}, "results": ["double"], "text": '("add", int64, double?) -> (double)'},
                           json.loads(await remote(handler="?"))["handlers"])
             self.assertNotIn("secret", await remote(handler="?"))
             self.assertEqual((await remote("?"), await remote()), ("called", "called"))
