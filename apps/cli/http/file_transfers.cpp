@@ -60,7 +60,7 @@ http_response get_file(const std::filesystem::path& socket, const std::string& d
   const auto capability = request.headers.find("Hanse-Capability");
   if (!capability)
     return refusal(400, {errc::bad_value, "send the file's capability in the header \"Hanse-Capability: urn:eris:…\""});
-  const content_get_request wanted{.content = *capability, .domain = domain, .is_raw = true};
+  const content_get_request wanted{.content = *capability, .domain = domain, .is_raw = true, .is_confined = true};
   const auto serve = [socket, wanted](const stream_writer& write) -> std::optional<http_response> {
     const auto pass_on = [&write](byte_view part) { return write(as_text(part)) ? ok() : error{errc::cancelled}; };
     const auto done = run_transfer([&] { return content_client{socket}.get_stream(wanted, pass_on); });

@@ -80,7 +80,7 @@ struct content_get_request {
   std::uint64_t size_max = content_size_max;
   bool is_kept = false;
   std::string from = {};
-  bool is_raw = false, is_folder = false;
+  bool is_raw = false, is_folder = false, is_confined = false;
 
   void fields(field_list& f) {
     f("content", content, "the capability").required();
@@ -90,6 +90,7 @@ struct content_get_request {
     f("from", from, "with `keep`, the node tells this member that it now has a copy");
     f("raw", is_raw, "writes the content as a file, even if it looks like a directory's listing");
     f("folder", is_folder, "writes [the stream of a directory](control.md#directories)");
+    f("confined", is_confined, "fails with `not_found` if the node stores the content only for other domains");
   }
 
   struct progress {

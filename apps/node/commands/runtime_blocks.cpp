@@ -13,6 +13,7 @@
 #include <limits.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <ranges>
 #include <sys/stat.h>
 
 namespace hanse::app {
@@ -216,6 +217,19 @@ expected<bool> is_stored_folder(const node_parts& n, const get_request& request,
   return is_folder.value_or(false);
 }
 
+/// A get takes the blocks that are here, whichever domain holds them.
+expected<unit> check_is_of_domain(const node_parts& n, const identity& domain, const digest& root) {
+  auto before = root;
+  for (auto& b : before.bytes | std::views::reverse)
+    if (std::exchange(b, static_cast<std::byte>(std::to_integer<int>(b) - 1)) != std::byte{0}) break;
+  HANSE_TRY(const auto here, n.blocks->list(before, 1));
+  if (here.empty() || here.front().info.name != root) return ok();
+  HANSE_TRY(const auto present, n.domains->present_of(domain));
+  for (const auto& lease : here.front().leases)
+    if (const auto holder = n.domains->present_of(lease.holder.domain); holder && *holder == present) return ok();
+  return error{errc::not_found, "nobody was found who has a block of it"};
+}
+
 /// Writes content to the client's file.
 expected<content_get_request::reply> content_get(const node_parts& n, const node_life& life,
                                                  const content_get_request& r, control_request& client) {
@@ -224,6 +238,7 @@ expected<content_get_request::reply> content_get(const node_parts& n, const node
   if (r.is_raw && r.is_folder) return error{errc::bad_value, "raw: this argument excludes `folder`"};
   if (!r.is_kept) HANSE_CHECK(check_has_file(client));
   HANSE_TRY(const auto domain, domain_of_transfer(n, r.domain));
+  if (r.is_confined) HANSE_CHECK(check_is_of_domain(n, domain, content.root.reference));
   get_request wish{.domain = domain, .content = content, .size_max = r.size_max, .is_kept = r.is_kept};
   HANSE_TRY(wish.taken_from, r.from.empty() ? identity{} : resolve_member(n, domain, r.from));
   if (wish.taken_from == n.node->id()) return error{errc::bad_value, r.from + " is this node; name another member"};

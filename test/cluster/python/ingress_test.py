@@ -441,6 +441,8 @@ class Http(NodeTest):
         secret = (await self.shell("put", "-", "--domain", "food", given="recipe")).strip()
         self.assertEqual(await self.fetch("GET", "/files/food", Hanse_Capability=secret), (200, b"recipe"))
         self.assertEqual((await self.fetch("GET", "/files/office", Hanse_Capability=secret))[0], 404)
+        minutes = (await self.shell("put", "-", "--domain", "office", given="minutes")).strip()
+        self.assertEqual((await self.fetch("GET", "/files/food", Hanse_Capability=minutes))[0], 404)
         await self.shell("remove", secret, "--domain", "food")
         self.assertEqual((await self.fetch("GET", "/files/food", Hanse_Capability=secret))[0], 404)
         self.assertEqual((await self.fetch("POST", "/files/office", b"a"))[0], 404)
