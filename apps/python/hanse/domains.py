@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import os
 from collections.abc import AsyncGenerator, Mapping
 from typing import Any
 
 from . import content
-from .connection import RETRY_SECONDS, Line
+from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, Error
 from .streams import Stream
 from .topics import WAIT_MS, MemberNode, Topic
 
 CHANGES_MAX = 1024  # in one request, which then has at most 16 MiB of values
+FAILURES_OF_ALL = ("cancelled", "link_closed", "timed_out")  # no single write of a request causes these
 
 
 class Domain:
@@ -24,6 +26,7 @@ class Domain:
         self.identity: str = status["domain"]
         self.name: str = status["name"]
         self.ticket: str = status["ticket"]  # what other nodes pass to `join`; a secret if it begins with "hinvite1"
+        self._batches: dict[Link, tuple[list[Line], asyncio.Task[Error | None]]] = {}  # the writes that have not left yet
 
     async def topic(self, name: str) -> Topic:
         """Returns the topic of this name, and creates it if it is new. It is the same topic for all members."""
@@ -75,7 +78,7 @@ class Domain:
 
     async def set(self, key: str, value: str | bytes) -> None:
         """Sets a value that all members see. Values are bytes, as in C++; text is stored as UTF-8."""
-        await self._node._link.ask("domain_set", domain=self.identity, **_change_of(key, value))
+        await self._write(_change_of(key, value))
 
     async def update(self, values: Mapping[str, str | bytes | None]) -> None:
         """Sets many values, and erases the keys whose value is None. That takes far fewer commits than `set` in a loop. It is no
@@ -112,7 +115,29 @@ class Domain:
 
     async def erase(self, key: str) -> None:
         """Removes a value."""
-        await self._node._link.ask("domain_erase", domain=self.identity, key=key)
+        await self._write({"key": key, "value": None})
+
+    async def _write(self, change: Line) -> None:
+        """The writes of one turn of the event loop share a request, and so a commit."""
+        link = self._node._link
+        if link not in self._batches or len(self._batches[link][0]) == CHANGES_MAX:
+            changes: list[Line] = []
+            self._batches[link] = changes, link.loop.create_task(self._send(link, changes))
+        changes, sending = self._batches[link]
+        changes.append(change)
+        why = await asyncio.shield(sending)
+        if why and (len(changes) == 1 or why.code in FAILURES_OF_ALL):
+            raise copy.copy(why)
+        if why:  # it may be about another key
+            await link.ask("domain_update", domain=self.identity, changes=[change])
+
+    async def _send(self, link: Link, changes: list[Line]) -> Error | None:
+        self._batches.pop(link, None)
+        try:
+            await link.ask("domain_update", domain=self.identity, changes=changes)
+        except Error as e:
+            return e
+        return None
 
     def watch(self, prefix: str = "") -> AsyncGenerator[tuple[str, str | None], None]:
         """Yields key and text of each present value, and then of each change. None means that it was erased."""

@@ -118,6 +118,12 @@ class Values(InLab):
         self.assertEqual(error.code, "too_long")
         self.assertIn('"large"', error.detail)
 
+    async def test_writes_that_begin_together_keep_their_order_and_fail_alone(self):
+        await asyncio.gather(self.lab.set("a", "1"), self.lab.erase("a"), self.lab.erase("b"), self.lab.set("b", "2"))
+        outcomes = await asyncio.gather(self.lab.set("c", "3"), self.lab.set("d", "x" * 20_000), self.lab.set("e", "5"), return_exceptions=True)
+        self.assertEqual([outcome and outcome.code for outcome in outcomes], [None, "too_long", None])
+        self.assertEqual(await self.lab.keys(), ["b", "c", "e"])
+
     async def test_the_shell_takes_the_lines_that_watch_prints(self):
         await self.lab.update({"colour": "red", "raw": b"\xff"})
         copy = await self.node.create_domain("copy")
