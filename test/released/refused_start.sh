@@ -22,7 +22,7 @@ is_refused() { # is_refused TEXT SETTINGS
 
 is_refused 'in use' "\"listen\": [\"$port\"]"
 is_refused 'nobody can dial' '"listen": ["tls://0.0.0.0:0"]'
-is_refused 'control.sock' '"control": {"socket": "../other/data/control.sock"}'
+is_refused 'control.sock' '"control_socket": "../other/data/control.sock"'
 is_refused 'peers' '"peers": ["no ticket"]'
 is_refused 'open to everybody' '"domains": [{"advert": "../open.json", "psk_file": "../lab.psk"}]'
 is_refused 'no engine type is called abacus' '"engines": [{"name": "till", "type": "abacus"}]'
