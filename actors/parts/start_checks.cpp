@@ -1,7 +1,7 @@
 // See internal/start_checks.hpp.
 #include "hanse/actors/parts/internal/start_checks.hpp"
 
-#include "hanse/actors/node_parts.hpp"
+#include "hanse/actors/carriers/spool_directory.hpp"
 #include "hanse/actors/sockets/datagram_sockets.hpp"
 
 #include <unistd.h>
@@ -13,18 +13,12 @@ namespace {
 expected<unit> try_to_listen(const transport_address& address) {
   if (address.scheme == "tls") HANSE_CHECK(listen_tcp(address.host, address.port));
   if (address.scheme == "dtls") HANSE_CHECK(datagram_sockets{}.listen(address.host, address.port));
+  if (address.scheme == "spool") HANSE_CHECK(spool_directory::open(address.host));
   if (address.scheme == "unix") {
     HANSE_CHECK(listen_unix(address.host));
     ::unlink(address.host.c_str());
   }
   return ok();
-}
-
-expected<unit> check_configured_domain(enrolment wanted) {
-  if (!wanted.key_file.empty() && wanted.keys.empty()) {
-    HANSE_TRY(wanted.keys, load_psk_file(wanted.key_file));
-  }
-  return check_key_is_needed(wanted);
 }
 
 expected<unit> check_settings(const node_options& options, const node_transports& transports) {
@@ -35,11 +29,6 @@ expected<unit> check_settings(const node_options& options, const node_transports
   for (const auto& ticket : options.peers)
     if (const auto advert = parse_ticket(ticket); !advert)
       return error{errc::bad_config, "peers: " + to_string(advert.error())};
-  if (!options.parts) return ok();
-  for (const auto& wanted : options.parts->entered)
-    if (const auto fine = check_configured_domain(wanted); !fine)
-      return error{errc::bad_config,
-                   "domain " + to_string(wanted.advert.value.domain) + ": " + to_string(fine.error())};
   return ok();
 }
 

@@ -23,10 +23,15 @@ is_refused() { # is_refused TEXT SETTINGS
 is_refused 'in use' "\"listen\": [\"$port\"]"
 is_refused 'nobody can dial' '"listen": ["tls://0.0.0.0:0"]'
 is_refused 'control.sock' '"control_socket": "../other/data/control.sock"'
+is_refused 'is no socket' '"control_socket": "node.key"'
+is_refused 'is no directory' "\"listen\": [\"spool://$work/open.json\"]"
+is_refused 'cannot use the mirror' "\"mirror\": \"postgresql:///shop?host=$work\""
+is_refused 'no instance' '"domains": [{"advert": "../open.json", "instance": "west"}]'
+is_refused 'called labb' '"engines": [{"name": "till", "type": "calculator", "callers": {"members_of": "labb"}}]'
 is_refused 'peers' '"peers": ["no ticket"]'
 is_refused 'open to everybody' '"domains": [{"advert": "../open.json", "psk_file": "../lab.psk"}]'
 is_refused 'no engine type is called abacus' '"engines": [{"name": "till", "type": "abacus"}]'
 is_refused 'handler_callers names' '"engines": [{"name": "till", "type": "calculator", "handler_callers": {"root": {"anybody": true}}}]'
-configure '"listen": ["tls://127.0.0.1:0"]'
+configure '"engines": [{"name": "till", "type": "calculator", "callers": {"members_of": "lab"}}]'
 started b
 [ "$(fingerprint)" != "$before" ] || fail "a start has not changed the data, so the checks above show nothing"

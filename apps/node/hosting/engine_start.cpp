@@ -1,7 +1,6 @@
 #include "hanse/node/hosting/engine_start.hpp"
 
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
-#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/migrations/old_default_rule.hpp"
 #include "hanse/node/migrations/old_moves.hpp"
@@ -68,27 +67,7 @@ expected<unit> record_configured_engines(engine_host& h, const std::vector<engin
   return ok();
 }
 
-expected<unit> check_engine(const engine_registry& types, const engine_key_files& keys, const node_core& core,
-                            const engine_config& e) {
-  try {
-    HANSE_CHECK(types.check(e.type, e.parameters));
-  } catch (...) { // the node starts without this engine, and reports the exception
-    return ok();
-  }
-  HANSE_CHECK(internal::access_of(core, e.access, {}, e.serves, types.interface_of_type(e.type).handlers));
-  const auto key = keys.load(e.key_file.empty() ? keys.of_name(e.name) : e.key_file);
-  return key || key.code() == errc::not_found ? ok() : key.error();
-}
-
 } // namespace
-
-expected<unit> check_engines(const engine_registry& types, const engine_key_files& keys, const node_core& core,
-                             const std::vector<engine_config>& configured) {
-  for (const auto& e : configured)
-    if (const auto fine = check_engine(types, keys, core, e); !fine)
-      return error{fine.code(), "engine " + e.name + ": " + fine.error().detail};
-  return ok();
-}
 
 expected<unit> start_engines(engine_host& h, node& n, std::vector<engine_config> configured) {
   for (auto& e : configured) HANSE_CHECK(add_named_domains(n, e));

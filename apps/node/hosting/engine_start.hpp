@@ -5,10 +5,6 @@
 
 namespace hanse::app {
 
-/// Finds the mistakes in the settings of these engines, and starts nothing.
-expected<unit> check_engines(const engine_registry& types, const engine_key_files& keys, const node_core& core,
-                             const std::vector<engine_config>& configured);
-
 /// Starts the engines that are here. Only a mistake in the configuration keeps the node from starting, because the
 /// operator needs a running node to repair or delete an engine.
 expected<unit> start_engines(engine_host& h, node& n, std::vector<engine_config> configured);

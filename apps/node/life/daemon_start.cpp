@@ -3,14 +3,12 @@
 #include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/node/engines/interfaces.hpp"
-#include "hanse/node/hosting/engine_start.hpp"
 #include "hanse/node/life/configured_options.hpp"
 #include "hanse/node/life/runtime_health.hpp"
 #include "hanse/node/life/span_exporter.hpp"
+#include "hanse/node/life/upgrade_checks.hpp"
 #include "hanse/node/mirror/mirrored_store.hpp"
 #include "hanse/node/runtime_backend.hpp"
-
-#include <unistd.h>
 
 namespace hanse::app {
 
@@ -81,13 +79,7 @@ expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
 
 void runtime_backend::add_disk_hooks(node_options& options) {
   auto tuning = std::make_shared<node_tuning>(*options.tuning);
-  tuning->check_settings = [this](const node_core& core) -> expected<unit> {
-    HANSE_CHECK(listen_local(config_.control.socket));
-    ::unlink(config_.control.socket.c_str());
-    auto types = engines::builtin();
-    HANSE_CHECK(add_plugin_engines(types));
-    return check_engines(types, engine_keys_, core, config_.engines);
-  };
+  tuning->check_settings = upgrade_check(config_, engine_keys_, options.parts->entered);
   tuning->add_mirror = [this](std::shared_ptr<record_store> local, const services_ptr& services) {
     const auto log = [services](log_level level, std::string_view event, const log_fields& fields) {
       services->log(level, event, fields);
