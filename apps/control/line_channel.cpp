@@ -70,6 +70,8 @@ expected<unique_fd> connect_local(const fs::path& path) {
 expected<unique_fd> listen_local(const fs::path& path) {
   HANSE_TRY(auto address, address_of(path));
   HANSE_CHECK(make_private_directory(path.has_parent_path() ? path.parent_path() : fs::path{"."}));
+  if (std::error_code unknown; fs::exists(path, unknown) && !fs::is_socket(path, unknown))
+    return error{errc::already_exists, path.string() + " exists and is no socket"};
   auto other = connect_local(path);
   if (other || other.error() == errc::timed_out)
     return error{errc::already_exists, path.string() + ": another program answers at this socket"};
