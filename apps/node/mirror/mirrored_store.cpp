@@ -124,8 +124,11 @@ private:
   }
 
   expected<std::optional<mirror_head>> settled_head() {
-    HANSE_CHECK(tables_.settle());
+    HANSE_TRY(const auto silent, tables_.settle());
     HANSE_TRY(const auto seen, tables_.look());
+    if (seen && seen->has_restarted && !silent.empty() && seen->head.number < head_.number && !head_.is_given_up)
+      return error{errc::io_error, seen->server.name + " lacks commits, and " + silent.front() +
+                                       " may have replaced it; start that server, or take it out of the setting"};
     status_.is_whole = seen && seen->is_whole;
     if (seen) status_.note_server(seen->server);
     return seen.transform([](const mirror_tables::state& s) { return s.head; });
