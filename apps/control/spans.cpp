@@ -58,6 +58,12 @@ std::string party_of(const trace_step& step, bool is_receiver) {
   return name.empty() ? to_string(is_destination ? step.destination : step.source) : name;
 }
 
+/// The text of an error may quote an argument, so only its code leaves the node.
+std::string shared_detail_of(const trace_step& step) {
+  const bool is_error = step.kind == "fault" || step.event == "fault" || step.event == "drop";
+  return is_error ? step.detail.substr(0, step.detail.find(':')) : step.detail;
+}
+
 json otlp_span(const span& s, const std::string& handler) {
   const auto& first = s.steps.front();
   const auto* failed = failed_step_of(s);
@@ -65,20 +71,19 @@ json otlp_span(const span& s, const std::string& handler) {
   const auto* answer = s.is_at_receiver ? nullptr : answer_of_span(s);
   const auto& last = answer ? *answer : s.steps.back();
   const auto name = first.protocol + (handler.empty() ? "" : ' ' + handler);
-  json out{
-      {"traceId", s.trace},
-      {"spanId", s.id},
-      {"name", name.empty() ? "events" : printable(name)},
-      {"kind", std::to_underlying(kind_of_span(s))},
-      {"startTimeUnixNano", unix_nano_of(first)},
-      {"endTimeUnixNano", unix_nano_of(last)},
-      {"attributes", otlp_attributes({{"rpc.system", "hanse"},
-                                      {"rpc.service", first.protocol},
-                                      {"rpc.method", handler},
-                                      {"error.type", failed ? failed->detail.substr(0, failed->detail.find(':')) : ""},
-                                      {"hanse.node.name", last.node_name},
-                                      {"hanse.sender", party_of(first, false)},
-                                      {"hanse.receiver", party_of(first, true)}})}};
+  json out{{"traceId", s.trace},
+           {"spanId", s.id},
+           {"name", name.empty() ? "events" : printable(name)},
+           {"kind", std::to_underlying(kind_of_span(s))},
+           {"startTimeUnixNano", unix_nano_of(first)},
+           {"endTimeUnixNano", unix_nano_of(last)},
+           {"attributes", otlp_attributes({{"rpc.system", "hanse"},
+                                           {"rpc.service", first.protocol},
+                                           {"rpc.method", handler},
+                                           {"error.type", failed ? shared_detail_of(*failed) : ""},
+                                           {"hanse.node.name", last.node_name},
+                                           {"hanse.sender", party_of(first, false)},
+                                           {"hanse.receiver", party_of(first, true)}})}};
   if (s.awaits_answer()) out["attributes"].push_back({{"key", "hanse.unanswered"}, {"value", {{"boolValue", true}}}});
   const auto parent = (s.is_at_receiver ? first.sender_span : first.parent_span).value_or("");
   if (!parent.empty()) out["parentSpanId"] = parent;
@@ -87,8 +92,8 @@ json otlp_span(const span& s, const std::string& handler) {
                              {"name", printable(step.event)},
                              {"attributes", otlp_attributes({{"hanse.kind", step.kind},
                                                              {"hanse.peer", step.peer_name.value_or("")},
-                                                             {"hanse.detail", step.detail}})}});
-  if (failed) out["status"] = {{"code", span_status_error}, {"message", printable(failed->detail)}};
+                                                             {"hanse.detail", shared_detail_of(step)}})}});
+  if (failed) out["status"] = {{"code", span_status_error}, {"message", printable(shared_detail_of(*failed))}};
   return out;
 }
 

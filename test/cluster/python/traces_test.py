@@ -80,6 +80,18 @@ class TraceTest(NodeTest):
         self.assertIn('"name":"gate/1.0"', exported)
         self.assertNotIn("tok_", exported)
 
+    async def test_the_text_of_an_error_is_not_exported(self):
+        class Till:
+            def pay(self, caller, amount):
+                return int(amount)
+
+        till = await self.nodes["b"].engine("till/1.0", name="till")(Till)
+        with self.assertLogs("hanse"):
+            said = await self.shell("send", till.identity, "--protocol", "till/1.0", "--body", '["pay", "sesame"]', "--expect-reply", fails=True)
+        exported = await self.trace(re.search("hanse trace (\\w{32})", said)[1], "--otlp")
+        self.assertIn("engine_error", exported)
+        self.assertNotIn("sesame", exported)
+
     async def test_a_script_can_end_its_trace_at_the_first_receiver(self):
         front = await self.spawn("front", "caller", "b")
         sent = await self.nodes["a"]._link.ask("send", destination=front, protocol="caller/1.0", body=["call", self.sums, 3, 4],
