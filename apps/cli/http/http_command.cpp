@@ -12,6 +12,7 @@
 #include "hanse/text/text_file.hpp"
 
 #include <charconv>
+#include <fstream>
 #include <ranges>
 
 namespace hanse::app::ingress {
@@ -108,19 +109,21 @@ std::string without_secrets(std::string_view path) {
   return {std::from_range, path | std::views::split('/') | std::views::transform(shown) | std::views::join_with('/')};
 }
 
-/// A line has neither headers nor the query, so no token reaches the file.
+/// A line has neither headers nor the query, so no token reaches the file. The file is opened anew in each second, so
+/// that it can be rotated.
 expected<unit> add_access_log(http_handlers& handlers, const std::string& path) {
-  auto* const opened = std::fopen(path.c_str(), "ae");
-  if (!opened) return io_failure(path, errno);
-  handlers.on_answer = [file = std::shared_ptr<std::FILE>{opened, std::fclose}](const http_request& request, int status,
-                                                                                std::chrono::microseconds took) {
+  const auto file = std::make_shared<std::ofstream>(path, std::ios::app);
+  if (!*file) return io_failure(path, errno);
+  handlers.on_answer = [file, path, opened_s = time_ms{0}](const http_request& request, int status,
+                                                           std::chrono::microseconds took) mutable {
+    if (const auto now_s = wall_clock_ms() / 1000; std::exchange(opened_s, now_s) != now_s)
+      *file = std::ofstream{path, std::ios::app};
     const nlohmann::json line{{"time_ms", wall_clock_ms()},
                               {"method", request.method},
                               {"path", without_secrets(request.path())},
                               {"status", status},
                               {"took_us", took.count()}};
-    if (std::fputs((to_line(line) + '\n').c_str(), file.get()) < 0 || std::fflush(file.get()) != 0)
-      std::perror("hanse: cannot write the access log");
+    if (!(*file << to_line(line) + '\n' << std::flush)) std::perror("hanse: cannot write the access log");
   };
   return ok();
 }

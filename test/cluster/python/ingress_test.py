@@ -259,6 +259,10 @@ class Http(NodeTest):
         health = await asyncio.to_thread(self.open, "HEAD", "/healthz?token=secret", Authorization="")
         self.assertEqual((health.status, "Date" in health.headers), (200, True))
         self.assertRegex((self.folder / "access.log").read_text(), r'^[^?]*"path":"/healthz","status":200[^?]*$')
+        (self.folder / "access.log").rename(self.folder / "rotated.log")
+        await asyncio.sleep(1.1)
+        await asyncio.to_thread(self.open, "HEAD", "/healthz")
+        self.assertEqual((self.folder / "access.log").read_text().count("healthz"), 1)
 
     async def test_a_stream_can_begin_with_a_history(self):
         for product in "cake", "pie":
