@@ -26,9 +26,9 @@ std::string misfits_of(const json& newer) {
   return all;
 }
 
-TEST_CASE("an interface fits with optional fields at the end, other field names and wider numbers") {
+TEST_CASE("an interface fits with optional fields at the end and wider numbers") {
   CHECK(misfits_of(released) == "");
-  CHECK(misfits_of(engine_with("jobs/1.1", text + R"(, {"name": "bytes", "type": "int64"},
+  CHECK(misfits_of(engine_with("jobs/1.1", text + R"(, {"name": "size", "type": "int64"},
                                                        {"name": "note", "type": "text", "optional": true})")) == "");
 }
 
@@ -39,6 +39,7 @@ TEST_CASE("each other change of an interface is named with its type and field") 
   };
   says("jobs/1.1", text, "job.size: is gone");
   says("jobs/1.1", size + ',' + text, "job.text: has moved");
+  says("jobs/1.1", text + R"(, {"name": "bytes", "type": "int32"})", "job.size: is gone or has another name");
   says("jobs/1.1", text + R"(, {"name": "size", "type": "int16"})", "job.size: was int32, is now int16");
   says("jobs/1.1", text + ',' + size + R"(, {"name": "note", "type": "text"})", "job.note: is new");
   says("jobs/1.0", text + ',' + size + R"(, {"name": "note", "type": "text", "optional": true})", "minor version");

@@ -76,10 +76,12 @@ public:
     if (!was || !is || was->name != is->name || was->major != is->major) return add(protocol, "has become " + next);
     for (const auto& h : older_.handlers) {
       const auto place = std::format("{} handler \"{}\"", protocol, h.full_name);
-      if (const auto* same = successor_of(h, newer_.handlers))
+      if (const auto* same = successor_of(h, newer_.handlers)) {
         signature(place, h, *same, "result");
-      else
+        over_http(place, h, *same);
+      } else {
         add(place, "is gone, or the names of its argument types have changed");
+      }
     }
     if ((has_grown_ || newer_.handlers.size() > older_.handlers.size()) && is->minor <= was->minor)
       add(protocol, "has new handlers, fields or values; raise its minor version");
@@ -136,6 +138,14 @@ private:
     if (older.rest && newer.rest)
       value(place + ", further arguments", {"", older.rest, false, older.is_rest_nullable},
             {"", newer.rest, false, newer.is_rest_nullable});
+  }
+
+  void over_http(const std::string& place, const handler& older, const handler& newer) {
+    for (const auto& [was, is] : std::views::zip(older.arguments, newer.arguments))
+      if (!was.name.empty() && !is.name.empty() && !item_with(newer.arguments, &part::name, was.name))
+        add(place, "the parameter \"" + was.name + "\" has another name, but callers over HTTP use the old one");
+    if (shows_choices_ && !older.has_rule && newer.has_rule)
+      add(place, "has a rule of its own now, so its callers may be refused, and `hanse http` does not serve it");
   }
 
   /// Arguments and results travel by position, so a name at another place gets another value.
@@ -238,7 +248,7 @@ private:
       return add(place, "went by the names of its fields, and is now a tuple");
     if (is_python_ && older.is_by_position && !newer.is_by_position && !is_stored_)
       return add(place, "was a tuple, and now goes by the names of its fields");
-    const bool may_rename = older.is_by_position && newer.is_by_position;
+    const bool may_rename = is_stored_ && older.is_by_position && newer.is_by_position;
     for (const auto& [was, is] : std::views::zip(older.parts, newer.parts)) {
       const auto field = place + '.' + was.name;
       const bool has_moved =
@@ -246,7 +256,7 @@ private:
       if (was.name != is.name && has_moved)
         return add(field, "has moved or is gone; fields keep their places, and new ones go to the end");
       if (was.name != is.name && !may_rename)
-        add(field, "is gone or has another name, but Python sends fields by name");
+        add(field, "is gone or has another name, but callers in Python, the shell and HTTP use the old one");
       // Release 0.10 calls each field optional that may be None.
       if (was.is_optional != is.is_optional && (shows_choices_ || !is_python_ || !was.is_nullable))
         add(field, "is optional in only one version");

@@ -96,6 +96,7 @@ class Signature:
         positional = [p for p in parameters if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)][has_caller:]
         self.arguments = [_with_default(scope.kind_of_text(p.annotation), p.default) for p in positional]
         self.names = [p.name for p in positional]
+        self.needs_keywords = any(p.kind is p.KEYWORD_ONLY and p.default is p.empty for p in parameters)  # no message has any
         self.defaults = sum(p.default is not p.empty for p in positional)
         self.rest = next((scope.kind_of_text(p.annotation) for p in parameters if p.kind is p.VAR_POSITIONAL), None)
         self.result = scope.kind_of_text(signature.return_annotation)

@@ -17,7 +17,8 @@ def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signatu
     states = [_describe_state(name, key.state) for name, signature in of_objects.items()
               if isinstance(key := signature.arguments[0], ObjectKey)]
     ruled = {name: {"has_rule": True} for name in with_rules}
-    return json.dumps({"handlers": [_describe(name, signature) | ruled.get(name, {}) for name, signature in handlers.items()],
+    return json.dumps({"handlers": [_describe(name, signature) | ruled.get(name, {}) for name, signature in handlers.items()
+                                    if not signature.needs_keywords],
                        **({"continuations": continuations} if continuations else {}), **({"states": states} if states else {})})
 
 

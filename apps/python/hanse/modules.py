@@ -64,8 +64,15 @@ class _Module:
             sys.exit(f"{self._file}:{host.lineno}: the engine is known only when the program runs ({e}); name its class and its "
                      "protocol in that line, or give the command the name of the running engine")
         handlers = (Handlers if _hosting_method(host) == "engine" else ObjectHandlers)(made.__new__(made))
-        described: dict[str, Any] = json.loads(handlers.description((), by_operator=True))
+        described: dict[str, Any] = json.loads(handlers.description(self._ruled_handlers(host), by_operator=True))
         return described | {"type": made.__name__, "protocol": protocol, "language": "python"}
+
+    def _ruled_handlers(self, host: ast.Call) -> list[str]:
+        """Returns the keys of `handler_callers`. Its rules may have identities that are known only when the program runs."""
+        for given in (keyword.value for keyword in host.keywords if keyword.arg == "handler_callers"):
+            with contextlib.suppress(NameError):
+                return [self._value_of(key) for key in given.keys if key] if isinstance(given, ast.Dict) else list(self._value_of(given) or ())
+        return []
 
     def _class_of(self, part: ast.expr | ast.ClassDef) -> Any:
         """Takes `Stock`, `Stock(path)`, `lambda context: Stock(context, path)`, or the definition of the class."""

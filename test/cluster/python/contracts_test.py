@@ -239,6 +239,10 @@ asyncio.run(main())
         said = (await self.run_tool(*self.command("engine", "fits", saved, module))).stdout
         for misfit in "was int64, is now text", "was text, is now int64", "Drawer.last: the value VOID (2) is gone":
             self.assertIn(misfit, said)
+        for old, new, misfit in (("cents", "amount", 'the parameter "cents" has another name'), ("cents: int", "cents: int, *, note", "is gone"),
+                                 ('"bell/1.0"', '"bell/1.0", handler_callers={"ring": {"members_of": lab}}', "has a rule of its own now")):
+            module.write_text(program.replace(old, new))
+            self.assertIn(misfit, (await self.run_tool(*self.command("engine", "fits", saved, module))).stdout)
         for text, why in ("x = 1", "hosts no engine"), ("import absent", "No module named"), (program.replace("(PROTOCOL", "(local"), "till.py:15"):
             module.write_text(text)
             self.assertIn(why, await self.shell("engine", "fits", saved, module, fails=True))

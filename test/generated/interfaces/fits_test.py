@@ -145,7 +145,7 @@ def add_optional_field(draw, slot):
     slot.parts.append(dataclasses.replace(draw.slot(0), has_default=True))
 
 
-@change("handler", is_allowed=True)
+@change("handler")
 def rename_parameter(draw, slot):
     draw.choice(slot.parts).name += RENAMED
 
