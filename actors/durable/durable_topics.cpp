@@ -102,8 +102,8 @@ expected<bool> subscribe_engine(durable_engine& turn, subscribe_request& request
   }
   HANSE_TRY(auto place, inputs->place_in(request.topic));
   request.began_ms = place.began_ms;
-  request.cursor.reset();
-  if (place.has_start || !place.cursor.marks.empty()) request.cursor = std::move(place.cursor);
+  const bool has_place = place.has_start || !place.cursor.marks.empty();
+  request.cursor = has_place ? std::optional{std::move(place.cursor)} : std::nullopt;
   return true;
 }
 
