@@ -261,10 +261,8 @@ void run(std::uint64_t keys, std::uint64_t calls, const fs::path& directory) {
   std::printf("%-28s %22s %14s %22s\n", "", "calls/s, 64 under way", "one call, us", "receiver's syncs/call");
   for (const auto& c : columns)
     std::printf("%-28s %22.0f %14.0f %22.2f\n", c.name.c_str(), median(c.rates), median(c.call_us), median(c.syncs));
-  std::printf("rate, durable to without state: %.2f\n",
-              median(columns[1].rates) / median(columns[0].rates));
-  std::printf("one call, large store to small: %.2f\n",
-              median(columns[2].call_us) / median(columns[1].call_us));
+  std::printf("rate, durable to without state: %.2f\n", median(columns[1].rates) / median(columns[0].rates));
+  std::printf("one call, large store to small: %.2f\n", median(columns[2].call_us) / median(columns[1].call_us));
   std::printf("large store, with a conversation that waits for each key: start %.2f s, peak memory "
               "%s MiB\n",
               start_seconds, std::to_string(large.costs_so_far().memory_mib).c_str());
