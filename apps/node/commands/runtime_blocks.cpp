@@ -12,8 +12,8 @@
 #include <cerrno>
 #include <limits.h>
 #include <poll.h>
-#include <sys/socket.h>
 #include <ranges>
+#include <sys/socket.h>
 #include <sys/stat.h>
 
 namespace hanse::app {
