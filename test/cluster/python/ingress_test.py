@@ -264,6 +264,23 @@ class Http(NodeTest):
         await asyncio.to_thread(self.open, "HEAD", "/healthz")
         self.assertEqual((self.folder / "access.log").read_text().count("healthz"), 1)
 
+    @unittest.skipUnless(shutil.which("nginx"), "it needs nginx")
+    async def test_the_manuals_nginx_asks_a_stream_to_come_again_while_the_command_is_away(self):
+        manual = (pathlib.Path(__file__).resolve().parents[3] / "docs/reference/http.md").read_text()
+        locations = manual.split("```nginx\n")[1].split("```")[0].replace("8780", str(self.port))
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port = free.getsockname()[1]
+        folders = "".join(f"{kind}_temp_path {self.folder};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        (self.folder / "nginx.conf").write_text(f"""daemon off; master_process off; pid nginx.pid; events {{}}
+            http {{ {folders} access_log off; server {{ listen 127.0.0.1:{self.port}; {locations} }} }}""")
+        self.addCleanup(self.stop, subprocess.Popen(["nginx", "-p", self.folder, "-c", "nginx.conf", "-e", "errors"], stdout=subprocess.PIPE))
+        await wait_for((self.folder / "nginx.pid").exists)
+        stream = await asyncio.to_thread(self.open, "GET", "/topics/recalls")
+        await asyncio.to_thread(next, (line for line in stream if b"ready" in line))
+        await asyncio.to_thread(self.stop, self.server)
+        again = await asyncio.to_thread(self.open, "GET", "/topics/recalls")
+        self.assertEqual((again.status, again.headers["Content-Type"], again.read()), (200, "text/event-stream", b"retry: 1000\n\n"))
+
     async def test_a_stream_can_begin_with_a_history(self):
         for product in "cake", "pie":
             await self.recalls.publish("recall", Lot(product))
