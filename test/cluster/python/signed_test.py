@@ -11,6 +11,7 @@ import sys
 import tempfile
 import unittest
 
+import hanse
 from hanse import Error, convert
 from hanse.signed import Collector, Group, Key, Signed, seal
 from kit import NodeTest
@@ -78,10 +79,10 @@ def check_signed_value(wire):
 
 # [engine]
 class Notary:
-    def __init__(self, context):
+    def __init__(self, context: hanse.Context):
         self.context = context
 
-    def witness(self, caller, deed: str) -> Signed:
+    def witness(self, caller: str, deed: str) -> Signed:
         return self.context.sign(deed, type="std::string", context="land registry")
 # [engine]
 
