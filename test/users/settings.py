@@ -124,6 +124,25 @@ class Settings(Lab):
         self.assertTrue(os.listdir("arrived"))
         self.assert_refused("store_quota_bytes", *call(node, "poor", "account/1.0", "credit", 1, 5), "--from", "book")
 
+    @shows("stack.file", "stack.engines", "stack.members", "programs.name", "programs.protocol", "programs.peers")
+    def test_stacks_and_programs(self):
+        def declared(node):
+            with socket.socket(socket.AF_UNIX) as link:
+                link.connect(str(node.socket))
+                link.sendall(b'{"command": "declared_engines"}\n')
+                with link.makefile() as lines:
+                    return {e["name"]: (e["protocol"], set(e["peers"])) for e in json.loads(lines.readline())["result"]["engines"]}
+
+        for folder in "state", "state/engines":
+            os.mkdir(folder, 0o700)
+        own, other = new_key("state/engines/sums.key"), new_key("other-sums.key")
+        write("stack.json", json.dumps({"engines": [{"name": "sums", "type": "echo"}]}))
+        node = self.start("b", data_dir="../state", stack={"file": "../stack.json", "engines": {"sums": {"type": "calculator"}},
+                                                           "members": {"b": {"sums": own}, "c": {"sums": other}}})
+        self.assertEqual(declared(node)["sums"], ("calculator/1.0", {own, other}))
+        node = self.start("c", programs=[{"name": "till", "protocol": "till/1.0", "peers": {"b": other, "c": own}}])
+        self.assertEqual(declared(node)["till"], ("till/1.0", {own, other}))
+
     @shows("groups", "engines.serves", "engines.handler_callers", "engines.callers.anybody", "engines.callers.identities",
            "engines.callers.members_of", "engines.callers.members", "engines.callers.level", "domains.advert",
            "engines.callers.added_peers")
