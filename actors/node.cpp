@@ -327,7 +327,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
                                    "test nodes in a hanse::test::world"};
   core->memory_bytes = options.limits.memory_bytes;
   core->replaces_middleman = tuning.replaces_middleman || loaded;
-  directory_options directory;
+  directory_options directory; // before the data is migrated, because the default rule may name an unknown group
   directory.groups = core->groups = std::move(options.groups);
   HANSE_CHECK(set_default_rule(*core, options, std::move(tuning.also_knows), directory));
 

@@ -58,7 +58,7 @@ std::string party_of(const trace_step& step, bool is_receiver) {
   return name.empty() ? to_string(is_destination ? step.destination : step.source) : name;
 }
 
-/// The text of an error may quote an argument, so only its code leaves the node.
+/// The text of an error may quote an argument, so a span has only the error's code.
 std::string shared_detail_of(const trace_step& step) {
   const bool is_error = step.kind == "fault" || step.event == "fault" || step.event == "drop";
   return is_error ? step.detail.substr(0, step.detail.find(':')) : step.detail;

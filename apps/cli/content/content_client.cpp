@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t stream_step_bytes = 256 << 10;
 
 /// Sends a request with one end of a pair of sockets, while `use` works at the other. `use` fails with `link_closed` if
-/// the node has stopped reading or has answered, and the node's error then says why.
+/// the node has stopped reading or has answered. The result is then the node's own error.
 template <request_type Request>
 expected<typename Request::reply>
 ask_with_stream(const content_client& client, const Request& request,

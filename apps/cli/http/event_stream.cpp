@@ -58,7 +58,7 @@ public:
     return error{errc::timed_out, "the node has not joined the topic; see `hanse topic show`"};
   }
 
-  /// After the event `end`, the client resumes at its last id.
+  /// Writes events until the client goes. An error ends the stream with the event `end`, and the client may resume.
   void run(const stream_writer& write, memory_share& memory) {
     auto text = retry_line + (knows_start_ ? event_text("ready", "{}") : "event: ready\ndata: {}\n\n");
     const auto write_counted = [&] {

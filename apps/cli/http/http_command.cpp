@@ -109,8 +109,8 @@ std::string without_secrets(std::string_view path) {
   return {std::from_range, path | std::views::split('/') | std::views::transform(shown) | std::views::join_with('/')};
 }
 
-/// A line has neither headers nor the query, so no token reaches the file. The file is opened anew in each second, so
-/// that it can be rotated.
+/// A line has neither headers nor the query, so no token reaches the log. The command reopens the log once a second,
+/// so that an operator can rotate the log by renaming it.
 expected<unit> add_access_log(http_handlers& handlers, const std::string& path) {
   const auto file = std::make_shared<std::ofstream>(path, std::ios::app);
   if (!*file) return io_failure(path, errno);

@@ -12,7 +12,7 @@
 
 namespace hanse::app::ingress {
 
-/// A mutex that a fiber may hold while it waits.
+/// A mutex that a fiber may hold while it waits. A task_mutex would block the thread of all fibers.
 class fiber_mutex {
 public:
   void lock() {

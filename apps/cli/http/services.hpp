@@ -15,7 +15,7 @@ struct service_name {
   std::string protocol = {}; ///< only for a domain
 };
 
-/// All that the operator has named.
+/// The engines, topics and domains that the command line names.
 struct served_names {
   std::vector<service_name> services, topics, file_domains;
 };

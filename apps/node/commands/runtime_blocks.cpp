@@ -219,7 +219,7 @@ expected<bool> is_stored_folder(const node_parts& n, const get_request& request,
 
 /// A get takes the blocks that are here, whichever domain holds them.
 expected<unit> check_is_of_domain(const node_parts& n, const identity& domain, const digest& root) {
-  auto before = root;
+  auto before = root; // minus one, because `list` begins after the name that it gets
   for (auto& b : before.bytes | std::views::reverse)
     if (std::exchange(b, static_cast<std::byte>(std::to_integer<int>(b) - 1)) != std::byte{0}) break;
   HANSE_TRY(const auto here, n.blocks->list(before, 1));

@@ -8,8 +8,8 @@
 
 namespace hanse::app {
 
-/// All connections call these at once. A request with the method HEAD reaches them as a GET. If a handler leaves a
-/// part of the body unread, the connection closes after the response.
+/// Several connections may call these handlers at the same time. A handler sees a HEAD request as a GET. If a handler
+/// leaves a part of the body unread, the connection closes after the response.
 struct http_handlers {
   std::function<http_response(const http_request&)> serve;
   std::function<std::optional<http_response>(const http_request&)> screen = {}; ///< may refuse before any other check

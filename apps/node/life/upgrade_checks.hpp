@@ -7,8 +7,8 @@
 
 namespace hanse::app {
 
-/// Returns a function for node_tuning::check_settings. It reads the data, so call it before the node starts. `config`
-/// and `keys` must outlive the result.
+/// Returns a function for node_tuning::check_settings. Call `upgrade_check` before the node starts, because the node
+/// then locks the stored adverts. `config` and `keys` must outlive the returned function.
 std::function<expected<unit>(const node_core&)> upgrade_check(const node_config& config, const engine_key_files& keys,
                                                               std::vector<enrolment> domains);
 

@@ -126,6 +126,7 @@ private:
   expected<std::optional<mirror_head>> settled_head() {
     HANSE_TRY(const auto silent, tables_.settle());
     HANSE_TRY(const auto seen, tables_.look());
+    // Filling an old primary would put later commits on a server that its operator is about to rebuild.
     if (seen && seen->has_restarted && !silent.empty() && seen->head.number < head_.number && !head_.is_given_up)
       return error{errc::io_error, seen->server.name + " lacks commits, and " + silent.front() +
                                        " may have replaced it; start that server, or take it out of the setting"};
