@@ -135,7 +135,8 @@ expected<unit> domain_node::restore(std::string_view table, byte_view key, byte_
   if (!std::ranges::contains(domain_tables, table)) return error{errc::not_found, "table"};
   auto* e = &make_entry(domain);
   if (table == domain_key_table && equal(key, restored_keys_row(domain))) {
-    e->was_restored = e->completes_expulsions = true;
+    e->was_restored = true;
+    e->expels_at = 0;
     return ok();
   }
   if (table == domain_key_table) return restore_key_history(*e, value);

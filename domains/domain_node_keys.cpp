@@ -19,6 +19,9 @@ constexpr std::uint64_t key_history_format = 1;
 /// its own key may replace the one in an invitation that was just handed out. Longer: it admits no newcomer meanwhile.
 constexpr time_ms key_wait_ms = 5000;
 
+/// A node cannot expel while it fetches the history or the values. Longer: a wrongly admitted node keeps its access.
+constexpr time_ms expulsion_retry_ms = 1000;
+
 /// An operator's rotation goes on to the next multiple of this number, and a node's own rotation adds one. So the
 /// operator's key wins against the keys that other members have made for the same expulsion.
 constexpr std::uint64_t operator_generation = 1U << 16;
@@ -171,7 +174,7 @@ std::vector<identity> domain_node::admitted_by_ended_key(const entry& e) const {
 /// Expels the nodes that are members only because this node has missed an expulsion, or has lost it in a restore.
 /// None of them has the newest key, so that key stays.
 void domain_node::complete_expulsions(entry& e, time_ms now, domain_effects& out) {
-  e.completes_expulsions = false;
+  e.expels_at.reset();
   const auto was_readmitted = [&e](const identity& node) {
     return e.lattice() == nullptr || e.lattice()->map().was_ever_expelled(node);
   };
@@ -184,8 +187,9 @@ void domain_node::complete_expulsions(entry& e, time_ms now, domain_effects& out
     e.key_holders.clear();
     const auto done = e.membership->expel(node, now, taking<membership_effects>{*this, now, out, &e});
     out.push_back(domain_event{"expulsion_completed", e.domain, node, done ? error{} : done.error()});
+    if (done.code() == errc::in_doubt) e.expels_at = now + expulsion_retry_ms;
   }
-  if (std::exchange(e.was_restored, false))
+  if (!e.expels_at && std::exchange(e.was_restored, false))
     out.push_back(domain_write{domain_key_table, {{restored_keys_row(e.domain), std::nullopt}}, {}, 0});
 }
 
@@ -193,7 +197,7 @@ void domain_node::complete_expulsions(entry& e, time_ms now, domain_effects& out
 void domain_node::check_keys(entry& e, time_ms now) {
   if (e.role != domain_role::member || e.keys.empty() || !is_private(e.domain)) return;
   auto expelled = e.membership->expelled();
-  e.completes_expulsions |= std::exchange(e.expelled_count, expelled.size()) < expelled.size();
+  if (std::exchange(e.expelled_count, expelled.size()) < expelled.size()) e.expels_at = now;
   const auto has_ended_there = [&](const identity& predecessor) { // a program may start a successor with its first key
     const auto* old = find_entry(predecessor);
     if (old == nullptr) return false;

@@ -451,7 +451,7 @@ void domain_node::tick(time_ms now, domain_effects& out) {
       e->leaves_at = now + config_.leave_ms;
     if (e->role == domain_role::leaving && now >= e->leaves_at) depart(*e, {}, out);
     if (e->role == domain_role::member && now >= e->asks_again_at) end_silence(*e, now, out);
-    if (e->completes_expulsions && e->membership->may_write()) complete_expulsions(*e, now, out);
+    if (e->expels_at && now >= *e->expels_at && e->membership->may_write()) complete_expulsions(*e, now, out);
     if (e->rotates_at && now >= *e->rotates_at) rotate_keys(*e, false, now, out);
     if (e->shares_keys_at && now >= *e->shares_keys_at) share_keys(*e, now, out);
     if (e->removes_at && now >= *e->removes_at) remove_silent(*e, now, out);
@@ -487,7 +487,7 @@ std::optional<time_ms> domain_node::next_timer() const {
     if (announces(*e)) sooner(e->announces_at);
     sooner(e->removes_at);
     sooner(e->shares_keys_at);
-    if (e->completes_expulsions && e->membership->may_write()) sooner(0);
+    if (e->membership->may_write()) sooner(e->expels_at);
     if (e->rotates_at && !e->keys.empty() && may_admit(*e, self_)) sooner(e->rotates_at);
   }
   for (const auto& [domain, s] : searches_)

@@ -15,7 +15,7 @@ struct office : domain_world {
   domain_config settings;
   std::uint64_t last_newcomer = 20;
 
-  office() {
+  explicit office(const sim_path& path = {0, 0}) : domain_world(0, path) {
     settings.domain = id(1);
     settings.version = 1;
     settings.auth = auth_mechanism::psk;
@@ -120,6 +120,22 @@ TEST_CASE("an introducer that was away, or is restored from a backup, gets the r
   CHECK(w.newest_key_at(11) == rotated);
   CHECK(w.newest_key_at(12) == rotated);
   CHECK_FALSE(w.admits(12, first_key));
+}
+
+TEST_CASE("an introducer that was away takes back its admission by the ended key, also if it must first fetch values") {
+  office w{{50, 50}};
+  w.cut_off(12);
+  for (int n = 0; n < 300; ++n) // so many that the expulsion arrives before the last of them
+    REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.put(id(1), std::to_string(n), bytes(1000), w.now, out); }));
+  w.expel(11, 13);
+  w.restart(12, first_key);
+  w.add(21);
+  w.link(12, 21);
+  REQUIRE(w.enter(21, w.settings, first_key));
+  while (!std::ranges::contains(w.members(12), id(21))) w.run(10);
+  w.link(11, 12);
+  w.run(30'000);
+  for (const auto introducer : {11U, 12U}) CHECK_FALSE(std::ranges::contains(w.members(introducer), id(21)));
 }
 
 TEST_CASE("an introducer that learns of an expulsion without a new key ends the old key itself") {

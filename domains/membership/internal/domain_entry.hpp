@@ -38,7 +38,7 @@ struct domain_node::entry {
   std::optional<time_ms> rotates_at;     ///< set while the newest key is older than an expulsion
   bool has_first_key = false;            ///< at the start, no key of the domain had ever been replaced here
   bool was_restored = false;             ///< from a backup, but with later keys
-  bool completes_expulsions = false;     ///< as soon as this node may write
+  std::optional<time_ms> expels_at;      ///< when `complete_expulsions` is due, if this node may write by then
   std::size_t expelled_count = 0;        ///< at the last look
   std::unique_ptr<membership_protocol> membership;
   std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
