@@ -80,7 +80,10 @@ domain_node::domain_node(const key_pair& own, random_source& random, domain_prot
     : own_(own), self_(own.identity()), random_(random), protocols_(std::move(protocols)), config_(config),
       adverts_(config.adverts, nodes), introducer_(self_, random, config.introducer, nodes),
       requester_(self_, random, config.requester), search_(self_, random, config.search, nodes) {
-  search_.is_secret = std::bind_front(&domain_node::is_secret, this);
+  // A member that heard of a stranger would dial it, and so reveal itself.
+  search_.is_secret = [this, nodes](const identity& node, const identity& asker) {
+    return is_secret(node, asker) || (nodes && !nodes->is_established(node) && is_secret(asker, node));
+  };
 }
 
 domain_node::~domain_node() = default;

@@ -31,7 +31,11 @@ identity_lookup::identity_lookup(router_scope& scope, directory& known, random_s
     : scope_(scope), directory_(known), store_(known.adverts()), random_(random),
       search_(scope.self, random, identity_search_config, scope.limits.nodes),
       search_quota_(scope.limits.sought_identities), publisher_quota_(scope.limits.kept_adverts) {
-  search_.is_secret = [&known](const auto& node, const auto& asker) { return known.flood().is_secret(node, asker); };
+  // A member that heard of an outsider would dial it, and so reveal itself. In a large network, it has to dial others.
+  search_.is_secret = [&known](const identity& node, const identity& asker) {
+    const auto& flood = known.flood();
+    return flood.is_secret(node, asker) || (!flood.publishes() && flood.is_secret(asker, node));
+  };
 }
 
 const bytes* identity_lookup::advert_of(const identity& subject) const {

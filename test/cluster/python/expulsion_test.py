@@ -261,8 +261,9 @@ class Tickets(Partners):
         await self.start("e")
         await self.shell("domain", "join", self.invitation, at="e")
         nobody = (await self.ask("id", "new", "--no-passphrase", "--out", self.folder / "nobody.key"))["identity"]
-        await self.shell("ping", nobody, "--timeout", "3000", at="d", fails=True)  # which asks for the nodes near it
-        await self.shell("domain", "find", nobody, "--timeout", "3000", at="d", fails=True)
+        # Both commands ask for the nodes near that identity, and then dial them.
+        await asyncio.gather(*(self.shell(*words, nobody, "--timeout", "3000", at=name, fails=True)
+                               for words in (["ping"], ["domain", "find"]) for name in "db"))
         self.assertEqual(await self.known_at("d"), {"a"})
         await self.settles(self.outcome, [7], public, "d")
         await self.shell("add", (await outsider.status())["identity"])
