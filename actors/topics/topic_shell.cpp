@@ -286,18 +286,18 @@ std::uint64_t topic_shell::transfer_custody(const identity& domain, const std::v
 
 /// `unconfirmed` is what the custodians lacked at the last look.
 void topic_shell::hand_over(time_ms until, std::uint64_t unconfirmed) {
-  const bool awaits_receipt = logs_.hand_over(now());
+  const auto unreceived = logs_.hand_over(now());
   const auto before = std::exchange(unconfirmed, 0);
   for (const auto& [domain, custodians] : custodians_) unconfirmed += logs_.transfer_custody(domain, custodians, now());
   if (unconfirmed < before) until = now() + topic_hand_over_ms;
   flush();
   std::uint64_t events = publishing_.waiting();
-  if ((events + unconfirmed > 0 || awaits_receipt || !logs_.are_committed()) && now() < until) {
+  if ((events + unconfirmed + unreceived > 0 || !logs_.are_committed()) && now() < until) {
     self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms},
                        [=, this] { hand_over(until, unconfirmed); });
     return;
   }
-  events += std::max(unconfirmed, logs_.events_only_in_memory());
+  events += std::max({unconfirmed, unreceived, logs_.events_only_in_memory()});
   if (events > 0)
     core_->services->log(log_level::warning, "events_not_handed_over",
                          {{"events", std::to_string(events)}, {"reason", "no other node has confirmed them"}});

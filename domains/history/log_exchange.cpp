@@ -142,15 +142,16 @@ std::vector<chain_key> kept_topic::wanted_receipts(const identity& from) const {
   return chains;
 }
 
-bool kept_topic::hand_over(time_ms now) {
+std::uint64_t kept_topic::hand_over(time_ms now) {
   const auto& peers = context_.peers;
-  if ((peers.replicas.empty() ? publishing_.unreceived_events() : log_->unsafe_own_events()) == 0) return false;
+  const auto events = peers.replicas.empty() ? publishing_.unreceived_events() : log_->unsafe_own_events();
+  if (events == 0) return 0;
   for (const auto& node : context_.some_of(peers.near, 1)) {
     if (!peers.replicas.empty() && !peers.replicas.contains(node)) break;
     fetch_.add(node, now);
-    return true;
+    return events;
   }
-  return !peers.has_joined && !context_.host.has_disk;
+  return peers.has_joined ? 0 : events;
 }
 
 /// A lasting node also passes on the events of former members, of which it may have taken custody.

@@ -245,10 +245,10 @@ void node_logs::committed(const log_commit& commit, time_ms now) {
   context_.out.answers.append_range(commit.then);
 }
 
-bool node_logs::hand_over(time_ms now) {
-  bool waits = false;
-  for (const auto& topic : open_ | std::views::keys) waits |= touch(topic)->hand_over(now);
-  return waits;
+std::uint64_t node_logs::hand_over(time_ms now) {
+  std::uint64_t events = 0;
+  for (const auto& topic : open_ | std::views::keys) events += touch(topic)->hand_over(now);
+  return events;
 }
 
 std::uint64_t node_logs::transfer_custody(const identity& domain, const std::vector<identity>& custodians,

@@ -95,9 +95,9 @@ public:
   log_effects take_effects(time_ms now);
   time_ms next_timer() const;
 
-  /// For a node that stops: asks a replica how far it is, or any neighbour in a topic without one. Returns whether it
-  /// should wait for that node.
-  bool hand_over(time_ms now);
+  /// For a node that stops: asks a replica how far it is, or any neighbour in a topic without one. Returns the number
+  /// of own events for which it should wait.
+  std::uint64_t hand_over(time_ms now);
   std::uint64_t events_only_in_memory() const; ///< that were published here, and that a stop would lose
 
   /// For a node that goes for good, in a topic without a replica: lets one of the `custodians` copy the events that

@@ -81,8 +81,8 @@ public:
   logs_effects take_effects() { return std::exchange(context_.out, {}); }
   time_ms next_timer() const;
 
-  /// For a node that stops. Returns whether it should wait for a replica.
-  bool hand_over(time_ms now);
+  /// For a node that stops. Returns the number of own events that another node may still confirm.
+  std::uint64_t hand_over(time_ms now);
 
   /// Calls kept_topic::transfer_custody for each log of the domain that has events, also a closed one, and returns the
   /// sum.

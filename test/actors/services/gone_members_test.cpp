@@ -75,19 +75,17 @@ TEST_CASE("silent members stay until the owner sets a time, which must allow for
   CHECK_FALSE(c.is_member("dead"));
 }
 
-TEST_CASE("the events of a member that has left stay in the history, but not those of an expelled one") {
+TEST_CASE("the events of a member that has left or was expelled stay in the history") {
   club c{{"job"}};
   REQUIRE(c.news_at("owner").subscribe(c.reader(c.heard)));
   c.w.run_for(5000);
   REQUIRE(c.news_at("job").publish(first::job{"done"}));
   c.w.run_for(5000);
-  journal expected_history{"done"};
   SUBCASE("left") {
     REQUIRE(c.at("job").leave());
   }
   SUBCASE("expelled") {
     REQUIRE(c.w["owner"].parts()->domains->expel(c.lab->id(), c.ids["job"]));
-    expected_history.clear();
   }
   c.w.run_for(5000);
   c.lab = c.at("owner"); // an expulsion ends the earlier invitation
@@ -95,7 +93,7 @@ TEST_CASE("the events of a member that has left stay in the history, but not tho
   c.enter("newcomer");
   REQUIRE(c.news_at("newcomer").subscribe(c.reader(c.late), {.history = 10}));
   c.w.run_for(5000);
-  CHECK(c.late == expected_history);
+  CHECK(c.late == journal{"done"});
 }
 
 TEST_CASE("a subscriber asks the living for the history first") {
