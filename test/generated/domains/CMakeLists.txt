@@ -3,6 +3,7 @@ hanse_generator(generated_domains SOURCES club.cpp generator.cpp)
 add_test(NAME generated_domains COMMAND generated_domains $<IF:${HANSE_UNOPTIMISED},10,40> 1)
 set_tests_properties(generated_domains PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 foreach(replay IN ITEMS
+    26:1,3,13,19,20,22,23,24 # a new introducer has only the rotated key, and the members only the first
     7700136:1,2,3,4,7,9 # a new introducer cannot get the archive of the last checkpoint
     20340:4,5,6,7 # a summary of the values has waited for an introducer that was down
     701395:1,2,3,4,5,6,7,8,10,11,12,13,14,15,17,18,20,21 # the only holder of a file does not know a newcomer yet

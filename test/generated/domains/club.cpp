@@ -88,7 +88,8 @@ void club::restart(const person& p) {
 
 void club::take_rotated_key() {
   const auto own = done(at(*introducer).domains->enrolment_of(domain()), "the introducer has its keys");
-  if (!psk_.empty()) psk_ = hanse::as_text(own.keys.front().text);
+  has_rotated_key = !psk_.empty();
+  if (has_rotated_key) psk_ = hanse::as_text(own.keys.front().text);
 }
 
 void club::expel(person& p) {

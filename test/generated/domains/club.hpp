@@ -89,6 +89,7 @@ public:
   hanse::test::world& w;
   hanse::domain_config config;
   bool has_old_form; ///< by the owner's wish
+  bool has_rotated_key = false;
   person* introducer = nullptr;
   values model;
   std::vector<file> files;

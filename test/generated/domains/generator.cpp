@@ -278,6 +278,9 @@ void new_introducer(step& s) {
   c.config.introducers = {hanse::make_introducer(c.w[c.introducer->name].core()->advert)};
   c.publish(*c.introducer);
   c.publish(witness);
+  if (c.has_rotated_key) // the members' key no longer proves anything, so the operator vouches for one of them
+    c.await("the new introducer admits a member",
+            [&] { return c.at(*c.introducer).domains->promote(c.domain(), witness.id, witness.level).has_value(); });
   c.introducer->is = standing::member;
   c.introducer->level = hanse::level_introducer;
   c.expel(lost);
