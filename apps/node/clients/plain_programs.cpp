@@ -142,7 +142,7 @@ private:
   void write(line_for_program&& line) {
     auto message = message_of(line);
     line = {};
-    program_->progress(std::move(message));
+    if (!program_->progress(std::move(message))) calls_->hold(); // or further calls would count as in doubt
   }
 
   answer_for_program describe_answer(const answer& a, byte_view results) {

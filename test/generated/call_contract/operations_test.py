@@ -281,13 +281,14 @@ class Operations(NodeTest):
         reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock", limit=1024)
         writer.write(json.dumps({"command": "host_engine", "name": "worker", "protocols": [WORKER], "msgpack": True}).encode() + b"\n")
         worker, flow = json.loads(await reader.readline())["identity"], await self.flow()
-        ballast = [asyncio.ensure_future(self.node.remote(worker, WORKER).work("x" * 900_000)) for _ in range(2)]
+        # The node writes one line, queues a second, and waits with a third. It counts these as given to the program.
+        ballast = [asyncio.ensure_future(self.node.remote(worker, WORKER).work("x" * 900_000)) for _ in range(3)]
 
         async def has_mail(count):
             return (await self.figures("worker"))["mailbox"] == count
-        await self.until(lambda: has_mail(2))
-        asked = asyncio.ensure_future(flow.ask("job", worker, False, 60, "work", 1, 0, 0, "", "", ""))
         await self.until(lambda: has_mail(3))
+        asked = asyncio.ensure_future(flow.ask("job", worker, False, 60, "work", 1, 0, 0, "", "", ""))
+        await self.until(lambda: has_mail(4))
         writer.close()
         await asyncio.gather(*ballast, return_exceptions=True)
         await self.node.engine(WORKER, name="worker", take_over=True)(Worker)
