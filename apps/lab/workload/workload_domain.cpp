@@ -125,6 +125,8 @@ expected<unit> workload_node::publish(const publish_work& work) {
   if (!done) {
     run_.count("events_refused");
     drop(0, done.code());
+    // The event may have reached the disk before the crash. Then it is delivered, but nobody has to get it.
+    if (!alive()) d.events.published(index_, topic, false, fingerprint(body.view()));
     return done.error();
   }
   if (!is_wanted_in() || d.members.is_expelled(index_)) d.events.removed(index_); // also after a restart
