@@ -104,7 +104,7 @@ class Ends(Experiment):
 
 class Curves(Experiment):
     def test_the_figures_of_the_guide_are_those_of_the_reports_and_of_the_theory(self):
-        runs = self.compare(averagers(json.loads(snippets("experiments", "json")[1])["figures"], nodes=100, cycles=32), seeds=3)
+        runs = self.compare(averagers(json.loads(snippets("experiments", "json")[2])["figures"], nodes=100, cycles=32), seeds=3)
         variances = [{cycle: statistics.variance(values) for cycle, values in self.reports(seed).items()} for seed in (1, 2, 3)]
         self.assertLess(variances[0][32], 1e-15)
         factors = [{cycle: own[cycle] / own[cycle - 1] for cycle in range(1, 33)} for own in variances]

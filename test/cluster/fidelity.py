@@ -70,6 +70,8 @@ class Differential(Case):
             samples = [[float(run[name]) for run in runs if run["fidelity"] == fidelity] for fidelity in FIDELITIES]
             error = math.sqrt(sum(statistics.variance(sample) for sample in samples) / self.REPEAT)
             allowed = 4.5 * error + (2 * COMMIT_MAX_MS if name == "took_ms" and parameters["reliable"] else 0)
+            if name == "took_ms":  # a message cannot overtake a whole node's own messages
+                allowed += (links[0]["latency_ms"][1] - links[0]["latency_ms"][0]) / 10
             self.assertGreater(min(samples[1]), 0)
             self.assertAlmostEqual(*map(statistics.mean, samples), delta=allowed, msg=f"{name} of {parameters}, {fault}, {links}")
 

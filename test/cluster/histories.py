@@ -163,7 +163,9 @@ class Pictures(Case):
         moments = trace["moments"]
         self.assertEqual((moments[-1]["what"], moments[-1]["text"]), ("violation", trace["problem"]))
         self.assertRegex(trace["explanation"], r"contradict each other:\n(  client.*\n){2,4}$")
-        self.assertIn(f"answered at {moments[-1]['at_us'] / 1000:.3f} ms)", trace["problem"])
+        blamed = {m["at_us"] for m in moments if m["what"] == "answer" and m.get("evidence")}
+        self.assertEqual(blamed, {1000 * float(ms) for ms in re.findall(r"answered at ([\d.]+) ms", trace["explanation"])})
+        self.assertEqual(moments[-1]["at_us"], max(blamed))
         self.assertLessEqual({"sent", "received", "call", "answer", "fault", "recovery"}, {m["what"] for m in moments})
         (sent, _) = [m for m in moments if m["what"] == "sent" and "</script><b>" in m["text"]]
         self.assertEqual(moments[sent["arrival"]]["node"], "server")
@@ -175,6 +177,7 @@ class Pictures(Case):
         said = self.call("chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--user-data-dir=profile",
                          "--no-first-run", "--disable-background-networking", "--disable-component-update",
                          "--disable-sync", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND",
+                         "--window-size=1280,8000",  # the page draws only the rows that are in view
                          "--enable-logging=stderr", "--dump-dom", (self.work / "t.html").as_uri())
         self.assertNotIn("CONSOLE", said)
         for part in (">server</text>", '<line class="arrow"', '<text class="violation"', '<text class="sent"'):

@@ -216,9 +216,8 @@ class Nat(Case):
         said = self.at("alice", "hanse ping bob --timeout 500", status=1)
         self.assertIn("run hanse node doctor there", said)
         self.assertNotIn("relay", said)
-        self.assertIn("needs a relay", self.at("bob", "hanse node doctor"))
-        self.assertIn("needs a relay", self.at("bob", "hanse node doctor --strict", status=1))
-        self.assertIn("needs a relay", self.at("bob", "hanse --json node doctor --strict", status=1))
+        for line in "hanse node doctor --strict", "hanse --json node doctor":  # it is no fault, as a restarted node dials out
+            self.assertIn("needs a relay", self.at("bob", line))
 
     def test_a_relay_with_a_name_is_reached_by_both_versions_of_ip(self):
         if not Path("/proc/net/if_inet6").exists():

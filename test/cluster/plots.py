@@ -73,7 +73,7 @@ class Drawing(Experiment):
         del self.env["HANSE_PLOTS"]
 
     def test_the_guide_leads_to_a_picture_with_its_labels(self):
-        scenario = json.loads(snippets("experiments", "json")[0]) | json.loads(snippets("experiments", "json")[2])
+        scenario = json.loads(snippets("experiments", "json")[0]) | json.loads(snippets("experiments", "json")[3])
         drawn = self.compare(scenario, "--vary", "n=2,3", "--repeat", "2")
         self.assertEqual({file.name for file in Path("compare-plots").iterdir()}, {f"{name}.svg" for name in drawn})
         self.assertLessEqual({"Servers", "Share of answered calls", "2", "3"}, texts_in("compare-plots/success.svg"))

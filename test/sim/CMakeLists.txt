@@ -10,7 +10,7 @@ hanse_vectors_test(linearizability_vectors sim_test "the checker agrees with the
 # All attacks at once. The counters show that they arrive: invented versions and nodes, silent connections, invented destinations and events.
 add_test(NAME sim_attacks COMMAND hanse_program sim run ${PROJECT_SOURCE_DIR}/apps/scenarios/attacks.json --seed 1)
 set_tests_properties(sim_attacks PROPERTIES LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION
-  "every invariant held.*drop.clock_skew.*drop.not_hosted.*drop.table_full.*drop.wrong_recipient.* gaps +[1-9]")
+  "every invariant held.*drop.clock_skew.*drop.not_hosted.*drop.table_full.*drop.wrong_recipient.* events_delivered +[1-9]")
 
 add_test(NAME sim_many_engines COMMAND hanse_program sim run ${CMAKE_CURRENT_SOURCE_DIR}/many_engines.json)
 set_tests_properties(sim_many_engines PROPERTIES LABELS sim TIMEOUT 600)

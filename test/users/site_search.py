@@ -160,7 +160,7 @@ def main() -> int:
         search_by_keyboard(tab, bases[0])
         switch_tabs(tab, bases[0])
         read_diagram(tab, bases[1], "guide/durable.html", "durable-transfer")
-        read_diagram(tab, bases[1], "guide/engines.html", "message-path")
+        read_diagram(tab, bases[1], "design/architecture.html", "message-path")
         fit_pictures(tab, site)
         read_api(tab, bases[1])
         requested = {event["request"]["url"] for event in tab.reported("Network.requestWillBeSent")}

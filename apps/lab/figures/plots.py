@@ -38,7 +38,8 @@ def draw_lines(axes: Any, plot: Json) -> None:
             axes.plot(x, y, **style)
             axes.fill_between(x, [a - b for a, b in zip(y, half)], [a + b for a, b in zip(y, half)], color=colour, alpha=0.12, linewidth=0)
         else:
-            axes.errorbar(x, y, half, marker=marker, markersize=4, markerfacecolor="none", capsize=2, elinewidth=0.8, **style)
+            bars = None if all(map(math.isnan, half)) else half  # a single run has no interval
+            axes.errorbar(x, y, bars, marker=marker, markersize=4, markerfacecolor="none", capsize=2, elinewidth=0.8, **style)
 
 
 def draw(plot: Json) -> Any:

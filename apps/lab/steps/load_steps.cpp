@@ -184,7 +184,7 @@ step_action call_step(step_reader& r) {
             {.at_us = w.nodes.journal.now_us(), .text = what + to_string(fine.error()), .calls = {made.moment}});
         return fine.error();
       }
-      what += reply ? compact(*reply) : "refused: " + expect_error;
+      what += reply ? compact(*reply) : "the error " + expect_error;
     }
     return step_outcome{count, what};
   };

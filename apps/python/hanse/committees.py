@@ -29,6 +29,7 @@ class Committee:
 
     @property
     def others(self) -> list[Identity]:
+        """The members without this engine."""
         return [member for member in self.members if member != self._engine.identity]
 
     @property
@@ -37,6 +38,7 @@ class Committee:
         return self.place_of(self._engine.identity)
 
     def place_of(self, engine: str | Identity) -> int | None:
+        """Returns the index of an engine in `members`, or None if it is no member."""
         return next((place for place, member in enumerate(self.members) if member == engine), None)
 
     def with_majority(self) -> Committee:

@@ -132,7 +132,7 @@ class Flaws(Case):
         self.assertEqual(sorted(problems), JUNIT[flaw.verdict])
         if failure := report.get("failure"):
             if flaw.text == "delay":
-                self.assertIn('"held_us"', Path(failure["picture"]).read_text())
+                self.assertRegex(Path(failure["picture"]).read_text(), r"\(sent at \d+ ms\)")
             given = ["--seed", str(failure["seed"])] * draw.randrange(2)
             self.assertIn("FAILED", self.call(HANSE, "sim", "run", failure["file"], *given, status=1))
 
