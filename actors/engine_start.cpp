@@ -19,7 +19,7 @@ expected<caf::strong_actor_ptr> construct_engine(const node_core& core, const en
   try {
     auto actor = spawn();
     core.own(actor);
-    core.catalog->note_start(options.key->identity(), {});
+    core.catalog->note_failure(options.key->identity(), {});
     return actor;
   } catch (...) {
     return report_failed_start(core, options, "the engine's constructor");
@@ -47,7 +47,7 @@ error report_failed_start(const node_core& core, const engine_options& options, 
   auto why = error_of_exception(thrower);
   if (why == errc::cancelled) return why; // the node stops
   const auto id = options.key ? options.key->identity() : identity{};
-  core.catalog->note_start(id, why);
+  core.catalog->note_failure(id, why);
   core.services->log(
       log_level::error, "engine_failed",
       {{"engine", options.name.empty() ? to_short_string(id) : options.name}, {"reason", to_string(why)}});

@@ -57,6 +57,8 @@ fault_body from_caf(const caf::error& e) {
   // Takes only the engine's own text, so that the caller gets the same error and not one that quotes it.
   if (e.context().match_elements<std::string>())
     fault.detail = e.context().get_as<std::string>(0);
+  else if (e == caf::sec::runtime_error && e.context().match_elements<std::string, std::string>())
+    fault.detail = e.context().get_as<std::string>(1); // after the type of the exception
   else if (e.context().size() > 0)
     fault.detail = to_string(e.context());
   fault.detail = fault.detail.substr(0, 512);

@@ -64,7 +64,7 @@ void engine_catalog::keep_rules(const identity& engine, const access_rules& rule
   assert(rules_.size() == order_.size());
 }
 
-void engine_catalog::note_start(const identity& engine, const error& thrown) {
+void engine_catalog::note_failure(const identity& engine, const error& thrown) {
   const mutex_lock guard{mutex_};
   thrown_.erase(engine);
   if (thrown == errc::none) return;
@@ -72,7 +72,7 @@ void engine_catalog::note_start(const identity& engine, const error& thrown) {
   thrown_.emplace(engine, thrown);
 }
 
-error engine_catalog::thrown_at_start(const identity& engine) const {
+error engine_catalog::failure_of(const identity& engine) const {
   const mutex_lock guard{mutex_};
   const auto found = thrown_.find(engine);
   return found == thrown_.end() ? error{} : found->second;

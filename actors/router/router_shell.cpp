@@ -10,6 +10,7 @@
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/router/internal/engine_ends.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
@@ -309,11 +310,15 @@ void router_shell::follow(const engine_entry& e) {
   const auto name = e.is_leased ? std::nullopt : std::optional{e.name}; // an actor behind a handle is no engine
   const auto on_end = [this, router = caf::weak_actor_ptr{self_->ctrl()}, id = e.id, name, hosting,
                        finish = e.finish](const caf::error& reason) {
-    if (const auto alive = name && internal::is_fault(reason) ? router.lock() : nullptr)
-      internal::run_in(alive, [this, engine = name->empty() ? to_short_string(id) : *name, text = to_string(reason)] {
-        if (!is_stopping_) services_->log(log_level::error, "engine_failed", {{"engine", engine}, {"reason", text}});
-      });
     const error why{errc::engine_down, "the engine has ended" + (reason ? ": " + to_string(reason) : std::string{})};
+    if (const auto alive = name && internal::is_fault(reason) ? router.lock() : nullptr)
+      internal::run_in(alive, [this, id, name, why, text = to_string(reason)] {
+        const auto core = is_stopping_ ? nullptr : core_.lock();
+        if (!core) return;
+        core->catalog->note_failure(id, why);
+        const auto engine = name->empty() ? to_short_string(id) : *name;
+        services_->log(log_level::error, "engine_failed", {{"engine", engine}, {"reason", text}});
+      });
     const auto remove = [this, router, id, hosting, why, encoded = internal::encode_error(reason)] {
       if (const auto alive = router.lock())
         internal::run_in(alive, [this, id, hosting, why, encoded] {

@@ -162,6 +162,19 @@ class EngineData(Case):
             self.assertFalse(doctor_names(name), name)
         until(lambda: all(a.values_of(name) == {"starts": 2} for name in names if "durable" in name))
 
+    def test_doctor_names_a_plain_engine_that_an_exception_has_ended_and_its_remedy_works(self) -> None:
+        reader = {"name": "reader", "type": "plain_reader", "parameters": {"file": __file__}}
+        a = self.node("a", plugins=[str(PLUGIN.with_name("family.so"))], engines=[reader])
+        said = self.shell(a, "--json", "send", "reader", "--protocol", "family/1.0", "--body", '["boom"]', "--expect-reply")
+        self.assertEqual(json.loads(said.stdout)["error"]["outcome"], "failed")
+        self.assertNotIn("message(", said.stderr)
+        until(lambda: a.state_of("reader") == "stopped")
+        found = self.shell(a, "node", "doctor")
+        self.assertNotEqual(found.returncode, 0)
+        self.assertRegex(found.stdout, r"(?s)reader has failed.*boom.*hanse\s+engine\s+resume\s+reader")
+        self.ok(a, "engine", "resume", "reader")
+        self.assertNotIn("has failed", self.ok(a, "node", "doctor"))
+
     def test_an_engine_whose_constructor_throws_fails_a_scenario(self) -> None:
         engine = {"name": "r", "type": "plain_reader", "parameters": {"file": str(self.folder / "missing")}}
         scenario = {"defaults": {"config": {"plugins": [str(PLUGIN.with_name("family.so"))]}}, "steps": [{"do": "add"}],

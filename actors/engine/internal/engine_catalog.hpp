@@ -47,9 +47,9 @@ public:
   /// Replaces the engine's rules.
   void keep_rules(const identity& engine, const access_rules& rules);
 
-  /// Notes what the engine's own code has thrown at its last start. No error means that it has thrown nothing.
-  void note_start(const identity& engine, const error& thrown);
-  error thrown_at_start(const identity& engine) const;
+  /// Notes how the engine's own code has failed, at its last start or since. No error means that it has not.
+  void note_failure(const identity& engine, const error& thrown);
+  error failure_of(const identity& engine) const;
 
   checked_mutex bindings_mutex;
   std::map<std::string, name_binding> bindings HANSE_GUARDED_BY(bindings_mutex); ///< for name_bindings.cpp

@@ -117,11 +117,12 @@ expected<unit> add_engines_called(const node_parts& n, const std::string& name, 
       of_strangers = to_string(e.id) + " on the node " + to_short_string(e.node);
   }
   if (bound && called.empty())
-    return error{errc::not_found,
-                 std::format("{0} means an engine on {1}, which does not run or is no longer known here; start it, "
-                             "write NODE/{0} for another one, or free the name with `hanse forget {0}`",
-                             name,
-                             bound->node == n.node->id() ? "this node" : "the node " + to_short_string(bound->node))};
+    return error{
+        errc::not_found,
+        std::format(
+            "{0} means an engine on {1}, which does not run or is no longer known here; see "
+            "`hanse node doctor` there, write NODE/{0} for another one, or free the name with `hanse forget {0}`",
+            name, bound->node == n.node->id() ? "this node" : "the node " + to_short_string(bound->node))};
   if (bound && std::ranges::all_of(called, &name_match::has_ended)) found.clear();
   found.append_range(called);
   if (found.empty() && !of_strangers.empty())

@@ -333,8 +333,8 @@ void examine_stopped_engines(engine_host& h, node_findings& findings) {
       report(copy->stopped.detail, "See docs/guide/backups.md.");
       continue;
     }
-    if (const auto why = h.failed_start_of(id); why != errc::none)
-      report(e.name + " could not start: " + to_string(why),
+    if (const auto why = h.failure_of(id); why != errc::none)
+      report(e.name + (why == errc::engine_down ? " has failed: " + why.detail : " could not start: " + to_string(why)),
              "Mend that, and " + (e.type.empty() ? "start its program." : "run `hanse engine resume " + e.name + "`."));
     if (const auto has_data = has_engine_data(h.node(), id); e.type.empty() && has_data && *has_data)
       findings.push_back(finding_of_absent_program(h, e));

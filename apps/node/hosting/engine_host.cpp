@@ -62,9 +62,9 @@ void engine_host::note_start(const identity& engine, const expected<unit>& start
   if (const auto e = records_.find(engine); e && started) bind_name(*node_, e->name, {node_->id(), engine});
 }
 
-error engine_host::failed_start_of(const identity& engine) const {
+error engine_host::failure_of(const identity& engine) const {
   const auto found = failed_starts_.find(engine);
-  return found == failed_starts_.end() ? node_->core()->catalog->thrown_at_start(engine) : found->second;
+  return found == failed_starts_.end() ? node_->core()->catalog->failure_of(engine) : found->second;
 }
 
 access_rules engine_host::keep_rules(const identity& engine, const engine_config& config) const {

@@ -49,7 +49,7 @@ public:
 
   /// Remembers how an engine's start has ended. `run` does that by itself.
   void note_start(const identity& engine, const expected<unit>& started);
-  error failed_start_of(const identity& engine) const; ///< none if its last start has not failed
+  error failure_of(const identity& engine) const; ///< of its last start, or `engine_down` if it has failed since
 
   /// The answer of a command that has started an engine.
   started_engine describe_running(const engine_record& engine) const;

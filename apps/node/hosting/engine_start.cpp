@@ -86,7 +86,7 @@ expected<unit> start_engines(engine_host& h, node& n, std::vector<engine_config>
       done = cannot_run(e);
     } else if (e.place == engine_place::here && e.is_configured) {
       const auto started = keys.contains(id) ? h.run(e, keys.at(id)) : h.run(e);
-      const bool has_thrown = n.core()->catalog->thrown_at_start(id) != errc::none;
+      const bool has_thrown = n.core()->catalog->failure_of(id) != errc::none;
       if (!started && !has_thrown && started.error() != errc::stale && started.error() != errc::bad_checksum)
         return error{started.code(), "engine " + e.name + ": " + started.error().detail};
       if (!started) done = started;
