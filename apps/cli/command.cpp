@@ -105,6 +105,7 @@ void print_error_as_json(const command_context& c, const error& e, std::string_v
   json_value why{{"code", std::string{to_string(e.code)}},
                  {"detail", without_invitations(e.detail)},
                  {"advice", std::string{advice}}};
+  if (!c.outcome.empty()) why["outcome"] = c.outcome;
   if (!c.trace.empty()) why["trace"] = c.trace;
   c.out << to_line({{"error", why}}, 2) << std::endl;
 }
@@ -161,12 +162,11 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
   std::error_code ignored;
   const auto give_up = steady_now() + starting_max;
   const bool is_call = request.value("command", "") == send_request::info.command;
-  bool has_handler_failed = false;
   progress_watch watch;
   if (is_call)
     watch = [&](const json_value& line) {
       const auto said = read_reply<send_request::progress>(line);
-      has_handler_failed = said && said->outcome == "failed";
+      if (said) outcome = said->outcome;
       if (said && said->trace) trace = to_string(said->trace);
     };
   auto result = ask_node(place, request, timeout, nullptr, -1, watch);
@@ -177,13 +177,13 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
     result = ask_node(place, request, timeout, nullptr, -1, watch);
   }
   if (result) return *std::move(result);
-  if (is_call && (has_handler_failed || result.error() == errc::engine_error)) {
+  if (is_call && (outcome == "failed" || result.error() == errc::engine_error)) {
     // The handler has chosen the code, so Hanse's advice for that code does not apply.
     exit_code = exit_failed;
     err << "hanse: the engine has answered with an error: " << to_string(result.error()) << '\n';
     print_error_as_json(*this, result.error(), "");
   } else {
-    fail_to_ask(doing, result.error());
+    fail_to_ask(outcome == "in_doubt" ? "tell whether the message was handled" : doing, result.error());
   }
   if (!trace.empty()) err << "       See its steps: hanse trace " << trace << '\n';
   return std::nullopt;

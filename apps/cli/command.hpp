@@ -33,7 +33,7 @@ struct command_context {
   std::vector<std::string> sockets; ///< --socket
   std::vector<std::string> nodes;   ///< --node
   int exit_code = exit_ok;
-  std::string trace = {}; ///< of a call that has failed
+  std::string trace = {}, outcome = {}; ///< of a call that has failed
 
   /// Prints `result` as one JSON document, or calls `human`.
   void print(const nlohmann::json& result, const std::function<void()>& human);

@@ -65,7 +65,7 @@ void print_peers(command_context& c, const peers_request::reply& answer) {
 }
 
 void print_engines(command_context& c, const engines_request::reply& answer) {
-  text_table table{{"name", "type", "node", "state", "speaks", "identity"}};
+  text_table table{{"name", "type", "node", "state", "protocols", "identity"}};
   for (const auto& e : answer.engines) {
     std::string protocols;
     for (const auto& p : e.protocols) protocols += (protocols.empty() ? "" : " ") + printable(to_string(p));

@@ -23,6 +23,7 @@ async def main():
             def greet(self, caller, who): return "hello, " + who
             def refuse(self, caller): raise hanse.Error("already_exists", "we have met")
             def fail(self, caller): raise ValueError("not today")
+            async def dawdle(self, caller): await asyncio.sleep(2)
         try:
             await node.engine("greeter/1.0", name="greeter")(Greeter()).serve()
         except hanse.Error as e:
@@ -36,5 +37,7 @@ refused 'the engine has answered with an error: already_exists: we have met' on 
 refused '"advice": ""' on b --json "${call[@]}" '["refuse"]'
 refused 'the engine has answered with an error: engine_error' on a "${call[@]}" '["fail"]' --reliable
 refused 'cannot send: unsupported_protocol' on b send greeter --protocol other/1.0 --expect-reply --body '[]'
+refused '"outcome": "unhandled"' on b --json send greeter --protocol other/1.0 --expect-reply --body '[]'
+refused 'cannot tell whether the message was handled' on b "${call[@]}" '["dawdle"]' --timeout 300
 on a engine stop greeter >/dev/null
 wait $! || fail "the program did not hear that its engine was stopped"

@@ -75,8 +75,38 @@ void print_topics(command_context& c, const topic_list_request::reply& known) {
   table.print(c.out);
 }
 
-void print_topic(command_context& c, const topic_entry& topic) {
-  print_members(c, message_of(topic));
+/// Returns a log replica with its retention, as `hanse topic keep` takes it.
+std::string replica_in_words(const log_replica_entry& r) {
+  constexpr std::uint64_t day_ms = 86'400'000;
+  const auto limit = [](retention_limit given, std::uint64_t large, const char* large_unit, const char* unit) {
+    if (given.value == topic_retention::unlimited) return std::string{"unlimited"};
+    const bool is_whole = given.value % large == 0;
+    return std::format("{}{}", is_whole ? given.value / large : given.value, is_whole ? large_unit : unit);
+  };
+  return std::format("{}, --age {} --bytes {}{}{}", to_string(r.node), limit(r.age_ms, day_ms, "d", "ms"),
+                     limit(r.size_bytes, 1 << 20, "MiB", "B"), r.automatic ? ", automatic" : "",
+                     r.has_disk ? "" : ", without a lasting disk");
+}
+
+void print_topic(command_context& c, const topic_entry& t) {
+  const auto line = [&c](std::string_view label, const std::string& text) {
+    c.out << std::format("{:16}{}\n", label, printable(text));
+  };
+  line("topic", to_string(t.topic));
+  line("name", t.wanted_name ? "none, because another topic is called " + *t.wanted_name : t.name);
+  line("domain", to_string(t.domain) + (t.why ? ": " + *t.why : ""));
+  for (const auto& tag : t.tags) line("tag", tag);
+  for (const auto& publisher : t.publishers) line("publisher", to_string(publisher));
+  if (t.here) line("node", t.joined ? "this node" : "this node, which is joining");
+  for (const auto& node : t.nodes) line("node", to_string(node));
+  for (const auto& replica : t.keepers) line("log replica", replica_in_words(replica));
+  for (const auto& node : t.awaited) line("absent replica", to_string(node));
+  for (const auto& publisher : t.forked) line("has forked", to_string(publisher));
+  if (const auto& log = t.archive)
+    line("log", std::format("{} events in {}, {} lost", log->events, size_text(log->size_bytes), log->lost));
+  line("events", std::format("{} published, {} unconfirmed, {} delivered, {} pending, {} lost", t.published,
+                             t.unconfirmed, t.delivered, t.pending, t.lost));
+  line("dropped", std::format("{} duplicates, {} unauthorised, {} invalid", t.duplicates, t.unauthorised, t.invalid));
 }
 
 void print_topic_done(command_context& c, const topic_done&) {

@@ -253,7 +253,8 @@ section topics_of(const json& view, std::size_t width) {
       r.pending += t.value("pending", std::uint64_t{0});
       r.lost += t.value("lost", std::uint64_t{0});
     }
-  text_table table{{"TOPIC", "dissemination", ">nodes", ">events/s", ">delivered/s", ">twice/s", ">pending", ">lost"}};
+  text_table table{
+      {"TOPIC", "dissemination", ">nodes", ">events/s", ">delivered/s", ">duplicates/s", ">pending", ">lost"}};
   for (const auto& [id, r] : rows)
     table.add({r.name, r.spreads, std::to_string(r.nodes.size()), r.published.rate_text(), r.delivered.rate_text(),
                r.duplicates.rate_text(), std::to_string(r.pending), std::to_string(r.lost)});

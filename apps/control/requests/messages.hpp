@@ -55,7 +55,7 @@ struct send_request {
     trace_id trace = {};
 
     void fields(field_list& f) {
-      f("outcome", outcome, "`failed` if the handler has returned the error, and otherwise empty");
+      f("outcome", outcome, "`failed`, `unhandled` or `in_doubt`");
       f("trace", trace);
     }
   };

@@ -90,9 +90,9 @@ expected<send_request::reply> send_message(const node_parts& n, const node_life&
   const auto began_us = n.node->services().now_us();
   auto ended = wait_for_answer_or_fault(*n.node, life, std::move(p), std::chrono::milliseconds{r.timeout_ms});
   if (!ended || ended->fault) {
-    const bool is_of_handler = ended && outcome_of(*ended->fault) == request_outcome::failed;
+    const auto outcome = ended ? outcome_of(*ended->fault) : request_outcome::in_doubt;
     if (r.report_failure)
-      context.progress(message_of(send_request::progress{is_of_handler ? "failed" : "", sent.trace}));
+      context.progress(message_of(send_request::progress{std::string{to_string(outcome)}, sent.trace}));
     return ended ? error_of(*ended->fault) : ended.error();
   }
   auto& a = *ended;

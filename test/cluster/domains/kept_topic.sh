@@ -17,6 +17,7 @@ on a topic keep news --bytes 10GiB >/dev/null
 on a topic keep news --age unlimited >/dev/null
 until_says '"age_ms": "unlimited"' on b --json topic show news
 says '"bytes": 10737418240' on b --json topic show news
+says '--age unlimited --bytes 10240MiB' on b topic show news
 
 # Several batches. A wrong line ends the input, after the lines before it.
 lines 1 4999 | on b pub news --stdin

@@ -191,7 +191,7 @@ function show_topics(view, graph, chosen, choose) {
   }
   const p = box.parts;
   show_table(p.table, [{title: "topic"}, {title: "dissemination"}, {title: "nodes", number: true}, {title: "events/s", number: true}, {title: "delivered/s", number: true},
-    {title: "twice", number: true}, {title: "repaired", number: true}, {title: "pending", number: true}, {title: "lost", number: true}, {title: "refused", number: true}, {title: "tags"}],
+    {title: "duplicates", number: true}, {title: "repaired", number: true}, {title: "pending", number: true}, {title: "lost", number: true}, {title: "refused", number: true}, {title: "tags"}],
     list.map(t => ({key: t.id, tone: t.told.some(x => x.forked.length) ? "bad" : "", cells: [t.name, t.told.map(x => x.dissemination).find(x => x) || "", String(t.members.size),
       number_text(sum(t.told.map(x => x.published.per_s))), number_text(sum(t.told.map(x => x.delivered.per_s))), String(total(t, "duplicates")), String(total(t, "repaired")),
       String(sum(t.told.map(x => x.pending)) || 0), String(sum(t.told.map(x => x.lost)) || 0), String(total(t, "unauthorised") + total(t, "invalid")), t.told[0].tags.join(", ")]})),
