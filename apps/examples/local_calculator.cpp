@@ -1,5 +1,5 @@
 // A calculator with several clients. local_calculator.cpp is an ordinary CAF program, networked_calculator.cpp the same
-// with the calculator in another process; docs/guide/embedding.md shows the difference, and a test compares the two.
+// with the calculator in another process.
 #include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>
 #include <caf/init_global_meta_objects.hpp>

@@ -1,5 +1,5 @@
 // A calculator with several clients. local_calculator.cpp is an ordinary CAF program, networked_calculator.cpp the same
-// with the calculator in another process; docs/guide/embedding.md shows the difference, and a test compares the two.
+// with the calculator in another process.
 #include <hanse/hanse.hpp>
 
 #include <caf/actor_system_config.hpp>
@@ -40,12 +40,17 @@ void client(caf::event_based_actor* self, const calculator& server, std::int32_t
                           [print](const caf::error& why) { print(to_string(why)); });
 }
 
+int fail(const hanse::error& why) {
+  std::cerr << to_string(why) << std::endl;
+  return 1;
+}
+
 int main(int argc, char** argv) {
   hanse::system_config<caf::id_block::calculator_app> config;
   caf::actor_system system{config};
 
   auto node = hanse::node::start(system, {.name = "calculator", .listen = {"tls://127.0.0.1:0"}});
-  if (!node) return std::cerr << to_string(node.error()) << std::endl, 1;
+  if (!node) return fail(node.error());
   if (argc < 2) {                                      // the server
     const auto anybody = hanse::caller_set::anybody(); // without a rule, only added peers may call
     auto hosted = (*node)->spawn_engine<calculator, calculator_state>({.name = "calculator", .callers = anybody});
@@ -54,7 +59,7 @@ int main(int argc, char** argv) {
     return 0;
   }
   auto found = (*node)->connect<calculator>(argv[1]);
-  if (!found) return std::cerr << to_string(found.error()) << std::endl, 1;
+  if (!found) return fail(found.error());
   auto server = *found;
   std::vector<caf::actor> clients;
   for (std::int32_t n = 0; n < 3; ++n) clients.push_back(system.spawn(client, server, n));

@@ -68,7 +68,7 @@ public:
   explicit small_bank(std::uint64_t funds) : funds_(funds) {}
 
   hanse::expected<hanse::unit> withdraw(std::uint32_t amount) {
-    if (amount > funds_) return hanse::error{hanse::errc::constraint, "not enough money"};
+    if (amount > funds_) return hanse::error{hanse::errc::bad_value, "not enough money"};
     funds_ -= amount;
     return hanse::ok();
   }
@@ -251,7 +251,7 @@ TEST_CASE("the guide's bank takes calls and one-way messages, and its errors rea
   account.withdraw(10).send();
   CHECK(*w.ask(account.balance()) == 90);
   const auto refused = w.ask(account.withdraw(91));
-  CHECK(to_string(refused.error()) == "constraint: not enough money");
+  CHECK(to_string(refused.error()) == "bad_value: not enough money");
   CHECK(refused.outcome() == hanse::request_outcome::failed);
 }
 
@@ -272,7 +272,7 @@ TEST_CASE_FIXTURE(three_nodes, "the guide's seller sells each ticket once, and k
   CHECK(std::ranges::count_if(sales, [](const auto& sale) { return sale->value().has_value(); }) == 2);
 
   const auto poor = far<seller>(open_bank(*this, 0));
-  for (int i = 0; i < 3; ++i) CHECK(w.ask(poor.sell()).code() == hanse::errc::constraint);
+  for (int i = 0; i < 3; ++i) CHECK(w.ask(poor.sell()).code() == hanse::errc::bad_value);
 }
 
 TEST_CASE_FIXTURE(three_nodes, "the guide's auditor adds the balances of two banks") {
