@@ -169,7 +169,7 @@ class EngineData(Case):
         self.assertEqual(json.loads(said.stdout)["error"]["outcome"], "failed")
         self.assertNotIn("message(", said.stderr)
         until(lambda: a.state_of("reader") == "stopped")
-        found = self.shell(a, "node", "doctor")
+        found = self.shell(a, "node", "doctor", "--strict")
         self.assertNotEqual(found.returncode, 0)
         self.assertRegex(found.stdout, r"(?s)reader has failed.*boom.*hanse\s+engine\s+resume\s+reader")
         self.ok(a, "engine", "resume", "reader")

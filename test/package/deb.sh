@@ -9,11 +9,13 @@ rm -rf "$work" && mkdir -p "$work"
 program=("$work"/packages/hanse_*.deb) development=("$work"/packages/libhanse-dev_*.deb)
 depends=$(dpkg-deb -f "${program[0]}" Depends)
 echo "hanse depends on: $depends"
-for library in libc6 libssl3 libsodium23 libsqlite3-0 libstdc++6; do
+for library in libc6 libssl3 libsodium23 libsqlite3-0; do
   [[ $depends == *$library* ]] || { echo "it does not depend on $library"; exit 1; }
 done
 [[ $depends != *caf* ]]
 dpkg-deb -x "${program[0]}" "$work/root"
+# The package brings the compiler's standard library if the system's is older.
+[[ $depends == *libstdc++6* ]] || ls "$work"/root/usr/lib/hanse/libstdc++.so.6
 unpacked=$work/root/usr/bin/hanse
 [ "$("$unpacked" --version)" = "hanse $(dpkg-deb -f "${program[0]}" Version)" ]
 # CAF comes from the package, or from a system's library folder, never from the checkout it was built in.
@@ -25,7 +27,7 @@ for file in usr/share/man/man1/hanse.1 usr/share/bash-completion/completions/han
   ls "$work/root/$file"* >/dev/null || { echo "$file is missing"; exit 1; }
 done
 contained=(cli11 msgpack-cxx nlohmann-json)
-[ ! -d "$work/root/usr/lib/hanse" ] || contained+=(caf)
+! compgen -G "$work/root/usr/lib/hanse/libcaf*" || contained+=(caf)
 for library in "${contained[@]}"; do
   grep -rqi copyright "$work/root/usr/share/doc/hanse/licences/$library" ||
     { echo "the licence of $library is missing; put it into share/licenses/$library of the prefix in which that is installed"; exit 1; }
