@@ -19,7 +19,8 @@ constexpr std::uint64_t key_history_format = 1;
 /// its own key may replace the one in an invitation that was just handed out. Longer: it admits no newcomer meanwhile.
 constexpr time_ms key_wait_ms = 5000;
 
-/// A node cannot expel while it fetches the history or the values. Longer: a wrongly admitted node keeps its access.
+/// The pause before a node repeats an expulsion that failed because the node was fetching the history or the values.
+/// With a longer pause, a wrongly admitted node keeps its access for longer.
 constexpr time_ms expulsion_retry_ms = 1000;
 
 /// An operator's rotation goes on to the next multiple of this number, and a node's own rotation adds one. So the

@@ -315,7 +315,8 @@ void router_shell::follow(const engine_entry& e) {
       internal::run_in(alive, [this, id, name, why, text = to_string(reason)] {
         const auto core = is_stopping_ ? nullptr : core_.lock();
         if (!core) return;
-        if (core->catalog->failure_of(id) == errc::none) core->catalog->note_failure(id, why); // the first says more
+        // A constructor that throws also ends its actor, and the constructor's own error says more.
+        if (core->catalog->failure_of(id) == errc::none) core->catalog->note_failure(id, why);
         const auto engine = name->empty() ? to_short_string(id) : *name;
         services_->log(log_level::error, "engine_failed", {{"engine", engine}, {"reason", text}});
       });

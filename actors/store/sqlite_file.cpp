@@ -287,7 +287,7 @@ expected<int> sqlite_file::read_version(const sqlite_format& format) {
     return error{errc::bad_version, "a newer version of Hanse wrote it (layout " + std::to_string(version) +
                                         "; this program reads up to " + std::to_string(format.version) +
                                         "). The file is unchanged; run the newer version"};
-  // This comes before checkpoints are allowed again, so that a refusal changes no byte of the file.
+  // The check runs while checkpoints are still off, so that a refusal changes no byte of the file.
   if (version != 0 && version < format.version && format.before_migration) HANSE_CHECK(format.before_migration());
   sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, nullptr);
   return version;
